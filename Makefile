@@ -73,7 +73,7 @@ cross: clients ## compile and vet the clients for macOS and Windows, and all of 
 	GOOS=linux GOARCH=arm64 $(GO) vet -tags itest ./...
 
 journeys: build ## the pages of docs/journeys, two at a time, typed by ordinary users on machines in network namespaces (needs root)
-	go build -o bin/nextyear ./internal/tools/nextyear
+	go build -o bin/futureclock ./internal/tools/futureclock
 	sh .ci/tools
 	@ls docs/journeys/*.md | xargs -P 2 -n 1 sh -c 'said=$$(testdata/machines/journey.sh bin/gavel $$0 2>&1); status=$$?; printf "== %s\n%s\n" $$0 "$$said"; exit $$status'
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 )
 
 // markedDirs lists the directories in which the node writes a marker with its data format version.
@@ -34,11 +34,11 @@ func (n *node) markFormat() error {
 	if err := dataformat.Mark(c.markedDirs()...); err != nil {
 		return err
 	}
-	_ = nodedir.HideFromGit(c.Dir) // a node with a full disk must start, and the next start tries again
+	_ = protecteddirs.HideFromGit(c.Dir) // a node with a full disk must start, and the next start tries again
 	if c.Farm == "" {
 		return nil
 	}
-	_ = nodedir.HideFromGit(c.Farm)                 // the directory may be read-only
+	_ = protecteddirs.HideFromGit(c.Farm)           // the directory may be read-only
 	if err := dataformat.Mark(c.Farm); err != nil { // the node keeps only farm.json in c.Farm, and works without the mark
 		n.log.Warn("the farm's directory has no mark of its data format", "why", err)
 	}

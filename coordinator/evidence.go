@@ -10,8 +10,8 @@ import (
 	"gavel/coordinator/workerlosses"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -54,7 +54,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	n.states = monthstate.Open(filepath.Join(n.config.Dir, "states"))
 	n.startLoop(func(ctx context.Context) {
 		n.states.Run(ctx, func(epoch uint64) bool {
-			_, err := n.evidence.ReadFile(evidence.EpochPath(epoch), evidence.MaxEpochBytes)
+			_, err := n.evidence.ReadFile(logleaves.EpochPath(epoch), logleaves.MaxEpochBytes)
 			return err == nil
 		}, n.log)
 	})

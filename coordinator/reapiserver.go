@@ -12,8 +12,8 @@ import (
 	"gavel/cas"
 	"gavel/coordinator/actioncache"
 	"gavel/coordinator/actiontimes"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/reapiserver"
+	"gavel/coordinator/receivedresults"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/verify/keys"
 )
@@ -33,20 +33,20 @@ func (c *Config) warnings() []string {
 // directory is created: openAnswers takes the existence of that directory as the sign that the coordinator
 // has run before.
 func (n *node) openAnswers() error {
-	book, err := answers.Open(n.config.answersFile(), exists(n.config.raftDir()))
+	book, err := receivedresults.Open(n.config.answersFile(), exists(n.config.raftDir()))
 	if err != nil {
 		return err
 	}
 	book.Synced, book.Uptime, book.Clock = n.in.Synced, n.uptime, &n.clock
 	n.onStop(book.Close)
-	n.answers = &answers.Server{Book: book}
+	n.answers = &receivedresults.Server{Book: book}
 	return nil
 }
 
 // prepareAnswers creates the empty database of answers in a directory that PrepareDir sets up. Such a directory has
 // Raft's log before the first start, so openAnswers would otherwise treat the missing database as lost.
 func prepareAnswers(dir string) error {
-	book, err := answers.Open(filepath.Join(dir, "answers.db"), false)
+	book, err := receivedresults.Open(filepath.Join(dir, "answers.db"), false)
 	if err != nil {
 		return err
 	}

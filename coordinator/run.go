@@ -24,15 +24,15 @@ import (
 	"gavel/api/seal"
 	"gavel/cas/grpctuning"
 	"gavel/cas/server"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/explainer"
 	"gavel/coordinator/farmclock"
 	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/lineageindex"
 	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/provenancesigner"
 	"gavel/coordinator/reapiserver"
+	"gavel/coordinator/receivedresults"
+	"gavel/coordinator/rerunreasons"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/selfcheck"
 	"gavel/coordinator/service"
@@ -102,7 +102,7 @@ type node struct {
 	encryption *encryption
 	grpcMux    *farmtls.Door
 	service    *service.Server
-	answers    *answers.Server
+	answers    *receivedresults.Server
 	lineage    *lineageindex.Server
 	provenance *provenancesigner.Server
 	window     atomic.Pointer[webui.Window] // nil while the node starts
@@ -456,7 +456,7 @@ func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
 	n.vitals.Load().Register(g)
 	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterLineageServer(g, n.lineage)
-	gavelv1.RegisterExplainerServer(g, explainer.New(n.service))
+	gavelv1.RegisterExplainerServer(g, rerunreasons.New(n.service))
 	gavelv1.RegisterProvenanceServer(g, n.provenance)
 	gavelv1.RegisterMembershipServer(g, &membershipServer{membership: n.members})
 	gavelv1.RegisterStoreServer(g, storeService{node: n})

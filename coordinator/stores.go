@@ -15,9 +15,9 @@ import (
 	"gavel/coordinator/actioncache"
 	"gavel/coordinator/bazelruns"
 	"gavel/coordinator/ciruns"
+	"gavel/coordinator/downloadcache"
 	"gavel/coordinator/images"
 	"gavel/coordinator/mirror"
-	"gavel/coordinator/remoteasset"
 	"gavel/coordinator/service"
 	"gavel/coordinator/storage"
 	"gavel/internal/base/dataformat"
@@ -41,7 +41,7 @@ type stores struct {
 	swept      storage.Sweepable
 	bucket     *storage.BucketStore // nil unless the blobs are in S3
 	names      *blake3names.Table
-	assets     *remoteasset.Records
+	assets     *downloadcache.Records
 	hits       *ciruns.Hits
 	bazel      *bazelruns.Store
 	registry   *images.Registry
@@ -110,7 +110,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		return nil, err
 	}
 	s.results = actioncache.OpenEntries(s.here.db, s.mirror)
-	s.assets = remoteasset.OpenRecords(s.here.db, s.mirror)
+	s.assets = downloadcache.OpenRecords(s.here.db, s.mirror)
 	s.hits = ciruns.OpenHits(ciruns.HitsConfig{
 		DB: s.here.db, Mirror: s.mirror, Runs: ciruns.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return ciruns.Coordinators(n.fsm) },

@@ -20,7 +20,7 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/inputcache"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/internal/base/uptimehistory"
 	"gavel/internal/display"
 	"gavel/internal/node/daemon"
@@ -76,7 +76,7 @@ func Run(ctx context.Context, c Config, in Surroundings) (err error) {
 	if err := dataformat.Mark(dataformat.Worker(c.Dir)...); err != nil {
 		return err
 	}
-	_ = nodedir.HideFromGit(c.Dir) // a worker with a full disk must start, and the next start tries again
+	_ = protecteddirs.HideFromGit(c.Dir) // a worker with a full disk must start, and the next start tries again
 	file, log, err := c.log().Open(c.Host.Reopen)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
 	"gavel/internal/protocol/assurancepb"
@@ -66,7 +66,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 		return nil, fmt.Errorf("invalid response from the farm: %w", err)
 	}
 	out.Hits = countDistinct(hits)
-	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Bar: requirement.Bar{Validators: validators}}}
+	l := &checkList{Question: resultcheck.Question{UnlistedDirect: answers.GetDirect(), Bar: requirement.Bar{Validators: validators}}}
 	if list.Some && !list.AllHits {
 		l.omit(errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again"))
 	}

@@ -12,7 +12,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/retry"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
@@ -39,10 +39,10 @@ type BazelBuild struct {
 }
 
 // BazelRun describes one run of Bazel, as reported by its build events. The run must have used a new invocation id.
-type BazelRun = gate.Run
+type BazelRun = resultcheck.Run
 
 // BazelOutput is a file that Bazel says it has built.
-type BazelOutput = gate.Output
+type BazelOutput = resultcheck.Output
 
 // ConfirmInvocation checks the results that one run of Bazel received. It calls ConfirmBazel with that run's id and no
 // action graph.
@@ -85,7 +85,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &checkList{Question: gate.Question{Provisional: info.Early, Bar: requirement.Bar{Validators: b.Validators}, Read: f.readOutputs}, ofInvocation: true}
+	l := &checkList{Question: resultcheck.Question{Provisional: info.Early, Bar: requirement.Bar{Validators: b.Validators}, Read: f.readOutputs}, ofInvocation: true}
 	if l.Shipment, err = b.readShipment(); err != nil {
 		return nil, err
 	}
@@ -106,26 +106,26 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 }
 
 // readShipment reads Bazel's action graph and the files to check. It returns nil if b has no graph.
-func (b *BazelBuild) readShipment() (*gate.Shipment, error) {
+func (b *BazelBuild) readShipment() (*resultcheck.Shipment, error) {
 	if b.Graph == nil {
 		return nil, nil
 	}
 	if b.Run != nil {
-		graph, err := gate.ReadRunGraph(b.Graph)
+		graph, err := resultcheck.ReadRunGraph(b.Graph)
 		if err != nil {
 			return nil, err
 		}
-		return gate.ShipmentOf(graph, b.Run, b.Accept)
+		return resultcheck.ShipmentOf(graph, b.Run, b.Accept)
 	}
-	graph, err := gate.ReadGraph(b.Graph)
+	graph, err := resultcheck.ReadGraph(b.Graph)
 	if err != nil {
 		return nil, err
 	}
-	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
+	return resultcheck.NewShipment(graph, b.Workspace, b.Files, b.Accept)
 }
 
-// readOutputs implements gate.Question.Read: it fetches the wanted outputs from the farm's store. It omits outputs that
-// it cannot read, and package gate reports those as missing.
+// readOutputs implements resultcheck.Question.Read: it fetches the wanted outputs from the farm's store. It omits outputs that
+// it cannot read, and package resultcheck reports those as missing.
 func (f *Farm) readOutputs(ctx context.Context, wanted []lineage.Digest) map[lineage.Sum][]byte {
 	found := map[lineage.Sum][]byte{}
 	store, err := f.blobs()
@@ -154,7 +154,7 @@ func (l *checkList) addAnswers(answers []*answer) int {
 			l.omit(a.unknown)
 			continue
 		}
-		listed := gate.Answer{Step: a.step, Logged: true, Action: idOf(a.Action), Target: a.Target}
+		listed := resultcheck.Answer{Step: a.step, Logged: true, Action: idOf(a.Action), Target: a.Target}
 		var from origin
 		if b := a.build; b != nil {
 			l.omitIfUnpriced(b)
@@ -165,7 +165,7 @@ func (l *checkList) addAnswers(answers []*answer) int {
 			}
 		}
 		if len(a.Manifest) > 0 {
-			listed.Early = &gate.Early{Result: idOf(a.Manifest), Worker: a.worker, Slashed: a.slashed, Held: a.Held}
+			listed.Early = &resultcheck.Early{Result: idOf(a.Manifest), Worker: a.worker, Slashed: a.slashed, Held: a.Held}
 		}
 		if len(a.Worker) > 0 {
 			from.direct = directAnswer(a.WorkerName, a.Worker, a.Action, a.Manifest, a.Signature)

@@ -12,7 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/assurance"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
@@ -21,16 +21,16 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Each form of the check only lists results. Package gate judges them, and this file turns its findings into a Confirmed.
+// Each form of the check only lists results. Package resultcheck judges them, and this file turns its findings into a Confirmed.
 
 // inputTimeout is how long a check waits for the verdict of an unfinished build that has rebuilt one of the input
 // files.
 const inputTimeout = 2 * time.Minute
 
-// checkList collects the results that package gate is to check (a gate.Question), plus details that only the Confirmed
+// checkList collects the results that package resultcheck is to check (a resultcheck.Question), plus details that only the Confirmed
 // report needs.
 type checkList struct {
-	gate.Question
+	resultcheck.Question
 	origins []origin                  // of each answer
 	uploads []*gavelv1.UploadedResult // of each upload
 	omitted error                     // why a result is not listed
@@ -52,7 +52,7 @@ func directAnswer(name string, worker, action, manifest, signature []byte) *Dire
 	}
 }
 
-func (l *checkList) add(a gate.Answer, from origin) {
+func (l *checkList) add(a resultcheck.Answer, from origin) {
 	l.Answers = append(l.Answers, a)
 	l.origins = append(l.origins, from)
 }
@@ -67,7 +67,7 @@ func (l *checkList) omitIfUnpriced(b *givenBuild) {
 	}
 }
 
-func (f *Farm) evidence() gate.Farm {
+func (f *Farm) evidence() resultcheck.Farm {
 	return &lineageclient.Farm{Client: f.Client, Timeout: inputTimeout}
 }
 
@@ -85,18 +85,18 @@ func (f *Farm) newConfirmed(info *gavelv1.InfoResponse) *Confirmed {
 	return &Confirmed{Early: info.Early, Unnamed: !trust.Names(f.Cluster()), Trial: info.Simulated && !trust.AcceptsTrial(f.Cluster()), Fallen: []Fallen{}}
 }
 
-// judge checks the listed results with gate.Judge, and adds the findings to out.
-func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker gather.Checker, out *Confirmed) error {
+// judge checks the listed results with resultcheck.Judge, and adds the findings to out.
+func (l *checkList) judge(ctx context.Context, farm resultcheck.Farm, checker gather.Checker, out *Confirmed) error {
 	l.Runfiles = check.RunfilesOfWorkspace()
-	report, err := gate.Judge(ctx, farm, checker, &l.Question)
+	report, err := resultcheck.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {
 		return err
 	}
-	origins := map[*gate.Answer]origin{}
+	origins := map[*resultcheck.Answer]origin{}
 	for i := range l.Answers {
 		origins[&l.Answers[i]] = l.origins[i]
 	}
-	uploads := map[*gate.Upload]*gavelv1.UploadedResult{}
+	uploads := map[*resultcheck.Upload]*gavelv1.UploadedResult{}
 	for i := range l.Uploads {
 		uploads[&l.Uploads[i]] = l.uploads[i]
 	}
@@ -149,24 +149,24 @@ func (c *Confirmed) addUpload(u *gavelv1.UploadedResult, target string) {
 	}
 }
 
-func (c *Confirmed) addFinding(f gate.Finding, from origin, mayBeFlaky bool) {
+func (c *Confirmed) addFinding(f resultcheck.Finding, from origin, mayBeFlaky bool) {
 	x := unconfirmed(f)
 	switch {
-	case f.Kind == gate.Refuted:
+	case f.Kind == resultcheck.Refuted:
 		c.Fallen = append(c.Fallen, fallen(f, x, from))
-	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local, f.Kind == gate.Outdated, f.Kind == gate.Log:
+	case f.With != "", f.Kind == resultcheck.Weak, f.Kind == resultcheck.Local, f.Kind == resultcheck.Outdated, f.Kind == resultcheck.Log:
 		c.NotRebuilt = append(c.NotRebuilt, x)
-	case f.Kind == gate.Once:
+	case f.Kind == resultcheck.Once:
 		c.TestsOnce++
-	case f.Kind == gate.Flaky && mayBeFlaky:
+	case f.Kind == resultcheck.Flaky && mayBeFlaky:
 		c.addFlaky(x, f.Outvoted)
-	case f.Kind == gate.Flaky && f.Lacks == nil && !f.Outvoted: // the verdict confirms the status
+	case f.Kind == resultcheck.Flaky && f.Lacks == nil && !f.Outvoted: // the verdict confirms the status
 	default:
 		c.NotReproducible = append(c.NotReproducible, x)
 	}
 }
 
-func unconfirmed(f gate.Finding) Unconfirmed {
+func unconfirmed(f resultcheck.Finding) Unconfirmed {
 	x := Unconfirmed{Action: lineage.Alone, Command: []string{}, Outputs: append([]string{}, f.Outputs...), With: f.With, Target: f.Target}
 	if s := f.Step; s != nil {
 		x.Action = s.Row
@@ -183,15 +183,15 @@ func unconfirmed(f gate.Finding) Unconfirmed {
 	return x
 }
 
-func causeOf(f gate.Finding) (cause, why string) {
+func causeOf(f resultcheck.Finding) (cause, why string) {
 	switch {
-	case f.Kind == gate.Local:
+	case f.Kind == resultcheck.Local:
 		return CauseLocal, cmp.Or(f.Why, "no worker made it")
-	case f.Kind == gate.Outdated:
+	case f.Kind == resultcheck.Outdated:
 		return CauseOutdated, cmp.Or(f.Why, "it is old")
-	case f.Kind == gate.Log:
+	case f.Kind == resultcheck.Log:
 		return CauseLog, cmp.Or(f.Why, "it is a declared log, which no other machine compares")
-	case f.Kind == gate.NotReproducible, f.Kind == gate.Flaky:
+	case f.Kind == resultcheck.NotReproducible, f.Kind == resultcheck.Flaky:
 		return CauseNotReproducible, "its result differs from build to build"
 	case errors.Is(f.Lacks, assurance.ErrNotRebuilt):
 		return CauseUnsampled, "nobody built it again"
@@ -205,7 +205,7 @@ func causeOf(f gate.Finding) (cause, why string) {
 	return CauseOther, "no other machine has confirmed it"
 }
 
-func fallen(f gate.Finding, x Unconfirmed, from origin) Fallen {
+func fallen(f resultcheck.Finding, x Unconfirmed, from origin) Fallen {
 	out := Fallen{
 		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: f.With, Warm: x.Warm, Why: f.Why,
 		Verdict: cmp.Or(from.view.GetVerdict(), f.Step.Verdict), WithdrawnBy: hex.EncodeToString(from.view.GetWithdrawnBy()),

@@ -12,7 +12,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/storedaction"
 	"gavel/cas"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
@@ -41,7 +41,7 @@ func (l *checkList) addGiven(ctx context.Context, store blobSource, given []*giv
 	}
 	for _, s := range hits {
 		if !listed[s.Build] {
-			l.add(gate.Answer{Step: s, Logged: true}, origin{})
+			l.add(resultcheck.Answer{Step: s, Logged: true}, origin{})
 		}
 	}
 	return nil
@@ -57,7 +57,7 @@ func (l *checkList) addDelivered(b *givenBuild, hitRows []int) {
 	if b.actions == nil { // a teammate's build, or one whose blobs are gone
 		for _, row := range hitRows {
 			said := b.reportedStep(numberedAction{unknownAction.Action, row})
-			l.add(gate.Answer{Step: said.Step, Logged: true, Said: said}, origin{view: b.Build})
+			l.add(resultcheck.Answer{Step: said.Step, Logged: true, Said: said}, origin{view: b.Build})
 		}
 		if len(hitRows) == 0 && !b.withheldFromClients(wholeBuild) {
 			l.addRow(b, unknownAction, nil)
@@ -77,7 +77,7 @@ func (l *checkList) addDelivered(b *givenBuild, hitRows []int) {
 // verdict did not clearly confirm them.
 func (l *checkList) addUnconfirmedEarly(ctx context.Context, store blobSource, b *givenBuild) error {
 	for _, run := range b.unconfirmedEarlyRuns() {
-		early := gate.Early{Worker: idOf(run.WorkerId), Slashed: run.Slashed}
+		early := resultcheck.Early{Worker: idOf(run.WorkerId), Slashed: run.Slashed}
 		if b.actions == nil {
 			l.addRow(b, unknownAction, new(early))
 			continue
@@ -107,9 +107,9 @@ func (l *checkList) addUnconfirmedEarly(ctx context.Context, store blobSource, b
 	return nil
 }
 
-func (l *checkList) addRow(b *givenBuild, a numberedAction, early *gate.Early) {
+func (l *checkList) addRow(b *givenBuild, a numberedAction, early *resultcheck.Early) {
 	said := b.reportedStep(a)
-	l.add(gate.Answer{Step: said.Step, Logged: b.isInLog(a.number), Said: said, Early: early}, origin{view: b.Build})
+	l.add(resultcheck.Answer{Step: said.Step, Logged: b.isInLog(a.number), Said: said, Early: early}, origin{view: b.Build})
 }
 
 // addRefutedDirect adds to the list the direct answers that the farm could not confirm. It includes answers whose blobs
@@ -135,7 +135,7 @@ func (l *checkList) addDirect(ctx context.Context, store blobSource, a *gavelv1.
 	} else if err != nil {
 		return err
 	}
-	early := &gate.Early{Result: idOf(a.ManifestDigest), Worker: idOf(a.Worker)}
+	early := &resultcheck.Early{Result: idOf(a.ManifestDigest), Worker: idOf(a.Worker)}
 	if m, err := resultdiff.ReadManifest(ctx, store, a.ManifestDigest, a.ManifestBytes); err == nil {
 		early.Files = m.Outputs
 	} else if !errors.Is(err, cas.ErrNotFound) {
@@ -143,7 +143,7 @@ func (l *checkList) addDirect(ctx context.Context, store blobSource, a *gavelv1.
 	}
 	said := undecidedStep(lineage.Step{Build: idOf(a.Build), Row: int(a.Row)}, of)
 	said.Verdict = a.Verdict
-	l.add(gate.Answer{Step: said.Step, Said: said, Early: early}, origin{direct: directAnswer(a.WorkerName, a.Worker, a.ActionDigest, a.ManifestDigest, a.Signature)})
+	l.add(resultcheck.Answer{Step: said.Step, Said: said, Early: early}, origin{direct: directAnswer(a.WorkerName, a.Worker, a.ActionDigest, a.ManifestDigest, a.Signature)})
 	return nil
 }
 

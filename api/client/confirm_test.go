@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
@@ -101,7 +101,7 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 var errNoEvidence = errors.New("this farm gives no evidence")
 
 // viewsOnly is a farm without evidence, so that the gate has only the views of the builds.
-type viewsOnly struct{ gate.Farm }
+type viewsOnly struct{ resultcheck.Farm }
 
 func (viewsOnly) Evidence(context.Context, []lineage.Producer) (*lineage.Proof, error) {
 	return nil, errNoEvidence

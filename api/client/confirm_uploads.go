@@ -9,7 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/proof/lineage"
 )
 
@@ -56,7 +56,7 @@ func (l *checkList) addUploads(all []*gavelv1.UploadedResult) error {
 			}
 			wrong[d.Sum()] = f.Path
 		}
-		l.Uploads = append(l.Uploads, gate.Upload{Target: u.Target, Outputs: u.Outputs, Withdrawn: u.Differs != "", Wrong: wrong})
+		l.Uploads = append(l.Uploads, resultcheck.Upload{Target: u.Target, Outputs: u.Outputs, Withdrawn: u.Differs != "", Wrong: wrong})
 		l.uploads = append(l.uploads, u)
 	}
 	return nil

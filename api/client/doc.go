@@ -74,7 +74,7 @@
 //	          confirm_bazel.go            the check for given runs of Bazel
 //	          confirm_bazelverdicts.go    the verdict on each result that Bazel received; rebuilds if there is none
 //	          confirm_expedite.go         the farm is asked to run deferred validators now
-//	          confirm_judge.go            the findings of package gate are sorted into the report
+//	          confirm_judge.go            the findings of package resultcheck are sorted into the report
 //	          confirm_differences.go      which outputs of an action differ between its runs
 //	          confirm_report.go           the Confirmed report, and whether the check passes
 //

@@ -13,7 +13,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/base/newfolder"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/shortid"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
@@ -27,7 +27,7 @@ import (
 // CheckTarget returns an error unless the download directory dir is empty or does not exist yet. It first deletes the
 // partial files that a killed gavel has left there.
 func CheckTarget(dir string) error {
-	newfolder.Tidy(dir)
+	atomicdir.Tidy(dir)
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -113,7 +113,7 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 		bytes += e.Digest.Size
 	}
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
-	err = newfolder.Write(to, func(stage string) error {
+	err = atomicdir.Write(to, func(stage string) error {
 		return tree.Download(ctx, store, entries, stage, tree.Options{Progress: progress.Show, Alone: true})
 	})
 	progress.End(err == nil)

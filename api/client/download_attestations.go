@@ -28,7 +28,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // attestationsFirst is the first pause before the client asks for a build's attestations again. An idle farm needs
@@ -58,7 +58,7 @@ func lacksWithdrawal(list []byte, b *gavelv1.Build) bool {
 	if len(b.WithdrawnBy) == 0 || len(b.Id) != len(build.ID{}) {
 		return false
 	}
-	s, err := evidence.ReadUnverifiedStatus(list)
+	s, err := logleaves.ReadUnverifiedStatus(list)
 	if err != nil {
 		return true
 	}
@@ -138,7 +138,7 @@ func saveAttestationsTo(ctx, timeout context.Context, f *Farm, steps lineage.Far
 		save(name+".pub", a.PublicKey)
 		out.bundles = append(out.bundles, filepath.Join(abs, name+dossier.BundleSuffix))
 	}
-	saved, unread := farmdir.ReadFile(filepath.Join(abs, dossier.FileStatus), evidence.MaxStatusBytes)
+	saved, unread := farmdir.ReadFile(filepath.Join(abs, dossier.FileStatus), logleaves.MaxStatusBytes)
 	if machinefault.Is(unread) {
 		return nil, fmt.Errorf("saving the attestations: %w", unread)
 	}
@@ -166,12 +166,12 @@ func saveAttestationsTo(ctx, timeout context.Context, f *Farm, steps lineage.Far
 // events followed by more, and is signed by the farm. The argument `recovery` is the id of the farm's last disaster
 // recovery.
 func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID) bool {
-	fetched, err := evidence.ReadUnverifiedStatus([]byte(got.Status))
+	fetched, err := logleaves.ReadUnverifiedStatus([]byte(got.Status))
 	if err != nil {
 		return false
 	}
-	kept, err := evidence.ReadUnverifiedStatus(saved)
-	same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
+	kept, err := logleaves.ReadUnverifiedStatus(saved)
+	same := func(a, b logleaves.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
 	if n := len(fetched.Events); err != nil || n >= len(kept.Events) || !slices.EqualFunc(fetched.Events, kept.Events[:n], same) {
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 	"gavel/api"
 	"gavel/api/refusal"
 	"gavel/raftfsm"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -20,7 +20,7 @@ import (
 // If the farm refuses the key and its log is not public, the error is the farm's refusal.
 func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	log := published{f.Client}
-	_, refused := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
+	_, refused := log.Read(ctx, logleaves.GenesisPath, raftfsm.MaxGenesisBytes)
 	switch status.Code(refused) {
 	case codes.OK:
 		return log, nil

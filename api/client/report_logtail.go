@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/client"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/base/lastlogerrors"
 	"gavel/internal/display/words"
 	"gavel/internal/project/submodules"
@@ -81,7 +81,7 @@ func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build
 	if len(empty) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("a submodule is empty: %s. If the build needs it, run `%s` and submit again", words.Paths(empty), checkout.FetchSubmodules)
+	return fmt.Sprintf("a submodule is empty: %s. If the build needs it, run `%s` and submit again", words.Paths(empty), gitcheckout.FetchSubmodules)
 }
 
 // displayLines returns the lines as a terminal would show them, and drops empty lines.

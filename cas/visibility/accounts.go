@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/base/deferwait"
+	"gavel/internal/base/deferredsync"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
 )
@@ -77,7 +77,7 @@ func (a *Accounts) Grant(ctx context.Context, account [32]byte, ds []cas.Digest)
 	if err := a.grants.Put(grants...); err != nil {
 		return granting(err)
 	}
-	return deferwait.Do(ctx, func() error { return granting(a.grants.Sync()) })
+	return deferredsync.Do(ctx, func() error { return granting(a.grants.Sync()) })
 }
 
 func granting(err error) error {

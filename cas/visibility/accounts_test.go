@@ -14,7 +14,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/base/deferwait"
+	"gavel/internal/base/deferredsync"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/kvtest"
 )
@@ -91,7 +91,7 @@ type unsynced struct {
 }
 
 func (u unsynced) Grant(ctx context.Context, _ [32]byte, _ []cas.Digest) error {
-	return deferwait.Do(ctx, func() error { u.waits(); return syscall.EIO })
+	return deferredsync.Do(ctx, func() error { u.waits(); return syscall.EIO })
 }
 
 // An upload waits for its grant after the blob's sync, which covers the grant, and fails with it.

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // facts holds the details of a build that one reader is allowed to see.
@@ -71,11 +71,11 @@ func digestsOf(a *action.Action) [][]byte {
 
 // outputsOf returns the files of a build's delivered result, which the log has.
 func (x *Index) outputsOf(ctx context.Context, b *build.Build) (files []build.Output, _ error) {
-	content, _, delivered := evidence.DeliveredManifest(b)
+	content, _, delivered := logleaves.DeliveredManifest(b)
 	if !delivered {
 		return nil, nil
 	}
-	raw, err := x.Files.Read(ctx, evidence.ManifestPath(content), build.MaxManifestBytes)
+	raw, err := x.Files.Read(ctx, logleaves.ManifestPath(content), build.MaxManifestBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {

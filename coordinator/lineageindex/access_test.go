@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/members"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
 	"gavel/internal/testkit/prooftest"
@@ -63,7 +63,7 @@ func TestAKeyWithoutAnAccountIsToldOnlyWhatTheLogHas(t *testing.T) {
 // withPeer returns a server whose calls to its one peer end as answer says.
 func withPeer(t *testing.T, answer func(context.Context) error) *Server {
 	s := serverOf(t, newFakeFarm(t))
-	s.Book = must(answers.Open(filepath.Join(t.TempDir(), "answers"), false))
+	s.Book = must(receivedresults.Open(filepath.Join(t.TempDir(), "answers"), false))
 	t.Cleanup(func() { s.Book.Close() })
 	s.Farm.Members = members.NewSet(members.Member{}, func(members.Member) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:///two", grpc.WithTransportCredentials(insecure.NewCredentials()),

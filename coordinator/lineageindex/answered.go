@@ -11,8 +11,8 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/members"
+	"gavel/coordinator/receivedresults"
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/lineageclient"
@@ -40,13 +40,13 @@ func (s *Server) answered(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRespons
 	if err != nil {
 		return nil, malformed(err)
 	}
-	var rows []answers.Row
+	var rows []receivedresults.Row
 	for _, m := range in.Steps {
 		step, err := lineageclient.Step(m)
 		if err != nil {
 			return nil, malformed(err)
 		}
-		rows = append(rows, answers.Row(step))
+		rows = append(rows, receivedresults.Row(step))
 	}
 	if rows, err = s.Book.GivenRows(account, rows); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 type gathering struct {
@@ -72,12 +72,12 @@ func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	ctx, cancel := q.logWaitContext()
 	defer cancel()
 	for {
-		raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+		raw, err := q.Logged.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes)
 		if len(awaited) == 0 || unlessAbsent(err) != nil {
 			return raw, unlessAbsent(err)
 		}
 		lacking := 0
-		if list, err := evidence.ReadUnverifiedStatus(raw); err == nil {
+		if list, err := logleaves.ReadUnverifiedStatus(raw); err == nil {
 			lacking = slices.IndexFunc(awaited, func(id build.ID) bool {
 				_, _, listed := list.Withdrawn(id)
 				return !listed

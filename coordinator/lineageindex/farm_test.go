@@ -20,7 +20,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // fakeFarm is a log and a store with made-up builds. Every other item of its log is no build.
@@ -182,7 +182,7 @@ func (f *fakeFarm) settle(o order, steps ...*fakeStep) {
 		return s.outputs
 	})
 	f.put(given.Bytes())
-	f.files[evidence.ManifestPath(right.Summarise().Content)] = right.Bytes()
+	f.files[logleaves.ManifestPath(right.Summarise().Content)] = right.Bytes()
 	attempt := func(seat uint32, worker byte, m *build.Manifest) build.Attempt {
 		opening := build.Opening{Summary: m.Summarise(), Warm: o.warm}
 		if len(steps) > 1 {

@@ -18,7 +18,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // Log is a coordinator's transparency log. logpublisher.Publisher implements it.
@@ -94,11 +94,11 @@ func (b *batch) addFromLog(ctx context.Context, log Log, item uint64, id build.I
 
 // loggedManifest returns the delivered result of a build, or nil if the log has none.
 func loggedManifest(log Log, b *build.Build) (*build.Manifest, error) {
-	content, _, delivered := evidence.DeliveredManifest(b)
+	content, _, delivered := logleaves.DeliveredManifest(b)
 	if !delivered {
 		return nil, nil
 	}
-	raw, err := log.ReadFile(evidence.ManifestPath(content), build.MaxManifestBytes)
+	raw, err := log.ReadFile(logleaves.ManifestPath(content), build.MaxManifestBytes)
 	if err != nil {
 		return nil, unlessAbsent(err)
 	}

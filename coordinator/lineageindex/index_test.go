@@ -25,7 +25,7 @@ import (
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 var images = []string{"", "sha256:" + strings.Repeat("a", 64), "sha256:" + strings.Repeat("b", 64)}
@@ -288,13 +288,13 @@ func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
 	built, f := prooftest.New(t), newFakeFarm(t)
 	id := built.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{Out: prooftest.Files{"a.o": "A"}})
 	must(built.World.Challenge(id, audittest.FindsOther))
-	f.files[evidence.StatusPath] = built.All().Status
+	f.files[logleaves.StatusPath] = built.All().Status
 	s := New(Config{Logged: f, Farm: &service.Server{Config: service.Config{FSM: must(raftfsm.New(built.World.Genesis))}}})
 	old, q := &run{Step: lineage.Step{Build: id}}, s.ask(t.Context(), build.ID{1})
 	if r := q.withStatus(old); !r.Refuted || !r.Assurance.Withdrawn || q.withStatus(&run{}).Refuted || q.failed != nil {
 		t.Errorf("the withdrawn step is %+v: %v", r, q.failed)
 	}
-	f.files[evidence.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
+	f.files[logleaves.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
 	q.withStatus(old)
 	if q.failed == nil {
 		t.Error("a question is answered although the withdrawals are not known")
@@ -305,7 +305,7 @@ func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
 func TestEvidenceComesWithAListThatHasItsWithdrawals(t *testing.T) {
 	built, f := prooftest.New(t), newFakeFarm(t)
 	id := built.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{Out: prooftest.Files{"a.o": "A"}})
-	f.files[evidence.StatusPath] = built.All().Status
+	f.files[logleaves.StatusPath] = built.All().Status
 	must(built.World.Challenge(id, audittest.FindsOther))
 	fsm := must(raftfsm.New(built.World.Genesis))
 	if err := fsm.Restore(bytes.NewReader(built.World.Snapshot())); err != nil {
@@ -317,11 +317,11 @@ func TestEvidenceComesWithAListThatHasItsWithdrawals(t *testing.T) {
 	if _, err := q.statusFor([]build.ID{{2}, id}); status.Code(err) != codes.Unavailable {
 		t.Errorf("the list from before the withdrawal: %v", err)
 	}
-	if list, err := q.statusFor([]build.ID{{2}}); err != nil || !bytes.Equal(list, f.files[evidence.StatusPath]) {
+	if list, err := q.statusFor([]build.ID{{2}}); err != nil || !bytes.Equal(list, f.files[logleaves.StatusPath]) {
 		t.Errorf("another build does not get that list: %v", err)
 	}
-	f.files[evidence.StatusPath] = built.All().Status
-	if list, err := q.statusFor([]build.ID{{2}, id}); err != nil || !bytes.Equal(list, f.files[evidence.StatusPath]) {
+	f.files[logleaves.StatusPath] = built.All().Status
+	if list, err := q.statusFor([]build.ID{{2}, id}); err != nil || !bytes.Equal(list, f.files[logleaves.StatusPath]) {
 		t.Errorf("the list with the withdrawal is not returned: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // producer is a run of an action that made a given file. It also records how much of that run the calling account may
@@ -272,16 +272,16 @@ func (q *question) withdrawn(id build.ID) (is bool) {
 }
 
 func (q *question) readWithdrawals() error {
-	raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+	raw, err := q.Logged.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes)
 	if err != nil {
 		return unlessAbsent(err)
 	}
-	list, err := evidence.ReadUnverifiedStatus(raw)
+	list, err := logleaves.ReadUnverifiedStatus(raw)
 	if err != nil {
 		return err
 	}
 	for _, e := range list.Events {
-		if leaf, err := evidence.Read(e.Entry); err != nil {
+		if leaf, err := logleaves.Read(e.Entry); err != nil {
 			return err
 		} else if leaf.Withdrawal != nil {
 			q.listed[build.ID(leaf.Withdrawal.Build)] = true

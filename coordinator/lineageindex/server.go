@@ -13,8 +13,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/members"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/service"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/lineageclient"
@@ -27,7 +27,7 @@ type Config struct {
 	Farm   *service.Server
 	Logged Log
 	Store  cas.Opener // reads the blobs of all accounts
-	Book   *answers.Book
+	Book   *receivedresults.Book
 	// Retain returns how long the store keeps a build's actions, commands and directories. 0 means forever.
 	Retain func() time.Duration
 	// Silent, if set, reports whether a coordinator has stopped answering other calls.

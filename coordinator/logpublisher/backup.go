@@ -16,7 +16,7 @@ import (
 	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -109,7 +109,7 @@ func filesOfBuilds(outbox string) (paths map[string]bool, err error) {
 			if err := wire.Decode(raw, &place); err != nil || len(id) != len(ID{}) {
 				return errors.New("the evidence journal has a damaged build record")
 			}
-			paths[evidence.TranscriptPath(place.Transcript)], paths[evidence.SummaryPath(ID(id))] = true, true
+			paths[logleaves.TranscriptPath(place.Transcript)], paths[logleaves.SummaryPath(ID(id))] = true, true
 			return nil
 		})
 	})

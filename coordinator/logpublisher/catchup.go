@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -122,13 +122,13 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 // span holds the leaves of one log item, and the position of the first.
 type span struct {
 	first  uint64
-	leaves []*evidence.Leaf
+	leaves []*logleaves.Leaf
 }
 
 // build says whether the leaves in x record a settled build. If they do, `certified` is true, and there are two cases.
 // If the build delivered no result, `of` describes the build. If it delivered one, `delivered` is true and `of` is nil,
 // because the build is then named only in its signed summary and not in the leaves.
-func (x *span) build() (of *evidence.Build, delivered, certified bool) {
+func (x *span) build() (of *logleaves.Build, delivered, certified bool) {
 	last := x.leaves[len(x.leaves)-1]
 	return last.Build, last.Record != nil, last.Record != nil || last.Build != nil
 }
@@ -139,7 +139,7 @@ func splitIntoItems(at position, leaves [][]byte) (to position, spans []span, er
 	to = at
 	open := span{first: at.Leaves}
 	for i, raw := range leaves {
-		leaf, err := evidence.Read(raw)
+		leaf, err := logleaves.Read(raw)
 		if err != nil {
 			return at, nil, fmt.Errorf("leaf %d: %w", at.Leaves+uint64(i), err)
 		}
@@ -162,19 +162,19 @@ func splitIntoItems(at position, leaves [][]byte) (to position, spans []span, er
 // form, copyEpochs stops there. It returns the leaves before that epoch, or all leaves if it did not stop.
 func (p *Publisher) copyEpochs(ctx context.Context, leaves [][]byte, from peerLog) ([][]byte, error) {
 	for i, raw := range leaves {
-		leaf, err := evidence.Read(raw)
+		leaf, err := logleaves.Read(raw)
 		if err != nil {
 			return nil, err
 		}
 		if leaf.Epoch == nil {
 			continue
 		}
-		entries, err := from.Read(ctx, evidence.EpochPath(leaf.Epoch.Number), evidence.MaxEpochBytes)
+		entries, err := from.Read(ctx, logleaves.EpochPath(leaf.Epoch.Number), logleaves.MaxEpochBytes)
 		if err == nil {
 			err = checkEpoch(leaf.Epoch, entries)
 		}
 		if err == nil {
-			err = p.log().PutFile(evidence.EpochPath(leaf.Epoch.Number), entries)
+			err = p.log().PutFile(logleaves.EpochPath(leaf.Epoch.Number), entries)
 		} else if errors.Is(err, fs.ErrNotExist) {
 			if err = p.copyHeld(ctx, leaf.Epoch.Number, raw, from); err != nil && i > 0 {
 				return leaves[:i], nil
@@ -219,12 +219,12 @@ func (p *Publisher) copyBuilds(ctx context.Context, at position, spans []span, f
 
 // checkEpoch checks that raw holds exactly the Raft entries that e describes. e is the transparency log's leaf for an
 // epoch, a stretch of entries that is published as one piece.
-func checkEpoch(e *evidence.Epoch, raw []byte) error {
-	var entries evidence.EpochEntries
+func checkEpoch(e *logleaves.Epoch, raw []byte) error {
+	var entries logleaves.EpochEntries
 	if err := wire.Decode(raw, &entries); err != nil {
 		return err
 	}
-	return evidence.CheckEntries(entries, e.First, e.Last, e.Entries, ID(e.Before), ID(e.Chain))
+	return logleaves.CheckEntries(entries, e.First, e.Last, e.Entries, ID(e.Before), ID(e.Chain))
 }
 
 // copyBuild copies the files of a build from a peer.
@@ -251,7 +251,7 @@ func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, che
 		return err
 	}
 	var t *build.Transcript
-	err = take(evidence.TranscriptPath(b.Place.Transcript), build.MaxTranscriptBytes, func(raw []byte) (err error) {
+	err = take(logleaves.TranscriptPath(b.Place.Transcript), build.MaxTranscriptBytes, func(raw []byte) (err error) {
 		if t, err = build.ReadTranscript(raw, b.Place.Transcript); err != nil {
 			return err
 		}
@@ -263,11 +263,11 @@ func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, che
 	if err != nil || !b.Place.Summary {
 		return files, err
 	}
-	if err := take(evidence.SummaryPath(b.Build), attest.MaxBundleBytes, func(raw []byte) error { return checkSummary(b, at, raw) }); err != nil {
+	if err := take(logleaves.SummaryPath(b.Build), attest.MaxBundleBytes, func(raw []byte) error { return checkSummary(b, at, raw) }); err != nil {
 		return nil, err
 	}
-	content, _, _ := evidence.DeliveredManifest(&t.Build)
-	err = take(evidence.ManifestPath(content), tlog.MaxFileBytes, func(raw []byte) error {
+	content, _, _ := logleaves.DeliveredManifest(&t.Build)
+	err = take(logleaves.ManifestPath(content), tlog.MaxFileBytes, func(raw []byte) error {
 		if sha256.Sum256(raw) != content {
 			return fmt.Errorf("the manifest does not match its expected digest %x", content)
 		}

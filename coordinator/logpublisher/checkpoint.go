@@ -12,7 +12,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -110,7 +110,7 @@ func (p *Publisher) collectCosignatures(ctx context.Context, note []byte, origin
 	if err != nil {
 		return nil, err
 	}
-	trust, revoked := evidence.TrustIn(origin, clusterKey, members), p.revoked(members)
+	trust, revoked := logleaves.TrustIn(origin, clusterKey, members), p.revoked(members)
 	if revoked[p.config.Self] {
 		return nil, errors.New("this coordinator's key was revoked, so its signatures do not count; stop the node")
 	}
@@ -225,7 +225,7 @@ var ErrInconsistent = errors.New("the checkpoint is not consistent with this coo
 // checkpoint is ahead, Cosign waits briefly for this node to catch up. Before it signs, it records on disk how far it
 // has vouched for the log.
 func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
-	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
+	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == logleaves.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)
 	}
 	opened, _, err := p.verifyClusterNote(p.origin, note)

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -67,25 +67,25 @@ func (d *derived) keyAfter(key []byte) []byte {
 func (p *Publisher) derive(ctx context.Context, item *raftfsm.Item, clusterKey []byte) (*derived, error) {
 	switch {
 	case item.Epoch != nil:
-		leaf, err := evidence.EpochLeaf(item.Epoch)
+		leaf, err := logleaves.EpochLeaf(item.Epoch)
 		return &derived{leaves: [][]byte{leaf}}, err
 	case item.Certified != nil:
 		return p.deriveCertified(ctx, item.Certified, clusterKey)
 	case item.Key != nil:
-		leaf, err := evidence.KeyLeaf(item.Key)
+		leaf, err := logleaves.KeyLeaf(item.Key)
 		d := &derived{leaves: [][]byte{leaf}}
 		if item.Key.Role == raftfsm.RoleCluster {
 			d.clusterKey = item.Key.NewKey
 		}
 		return d, err
 	case item.Withdrawal != nil:
-		leaf, err := evidence.WithdrawalLeaf(item.Withdrawal)
+		leaf, err := logleaves.WithdrawalLeaf(item.Withdrawal)
 		return &derived{leaves: [][]byte{leaf}}, err
 	case item.Roster != nil:
-		leaf, err := evidence.RosterLeaf(item.Roster)
+		leaf, err := logleaves.RosterLeaf(item.Roster)
 		return &derived{leaves: [][]byte{leaf}}, err
 	case item.Handover != nil:
-		leaf, err := evidence.HandoverLeaf(item.Handover)
+		leaf, err := logleaves.HandoverLeaf(item.Handover)
 		return &derived{leaves: [][]byte{leaf}}, err
 	}
 	return nil, errors.New("deriving leaves: an item has an unknown kind")
@@ -101,8 +101,8 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 		return nil, err
 	}
 	out := &derived{build: item.Build, place: &Place{Transcript: item.Transcript}}
-	out.files = []tlog.File{{Path: evidence.TranscriptPath(item.Transcript), Content: raw}}
-	content, size, delivered := evidence.DeliveredManifest(&t.Build)
+	out.files = []tlog.File{{Path: logleaves.TranscriptPath(item.Transcript), Content: raw}}
+	content, size, delivered := logleaves.DeliveredManifest(&t.Build)
 	if !delivered {
 		return out, out.undelivered(item, t)
 	}
@@ -118,7 +118,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	if err != nil {
 		return nil, err
 	}
-	c, err := evidence.NewCertified(item, t, m)
+	c, err := logleaves.NewCertified(item, t, m)
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +144,8 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 		out.place.Attempts = append(out.place.Attempts, uint32(leaves.Provenances[i].Attempt))
 	}
 	out.files = append(out.files,
-		tlog.File{Path: evidence.ManifestPath(content), Content: m.Bytes()},
-		tlog.File{Path: evidence.SummaryPath(item.Build), Content: leaves.Envelope})
+		tlog.File{Path: logleaves.ManifestPath(content), Content: m.Bytes()},
+		tlog.File{Path: logleaves.SummaryPath(item.Build), Content: leaves.Envelope})
 	return out, nil
 }
 
@@ -160,7 +160,7 @@ func (p *Publisher) readEnds(ctx context.Context, requester ID, d cas.Digest) ([
 }
 
 func (d *derived) undelivered(item *raftfsm.CertifiedItem, t *build.Transcript) error {
-	leaf, err := evidence.BuildLeaf(item, t.Build.Verdict)
+	leaf, err := logleaves.BuildLeaf(item, t.Build.Verdict)
 	d.leaves = [][]byte{leaf}
 	return err
 }

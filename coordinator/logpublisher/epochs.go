@@ -11,7 +11,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // publishEpochs publishes the Raft entries of each epoch beside the log, as soon as they contain no secrets any more.
@@ -67,19 +67,19 @@ func (p *Publisher) publishEpoch(ctx context.Context, e *raftfsm.EpochItem) erro
 		return err
 	}
 	raw := wire.Encode(&entries)
-	if evidence.CheckEntries(entries, e.First, e.Last, e.Entries, e.Before, e.Chain) != nil {
-		raw, err = p.readPeers(ctx, evidence.EpochPath(e.Number), evidence.MaxEpochBytes, func(raw []byte) error {
-			var entries evidence.EpochEntries
+	if logleaves.CheckEntries(entries, e.First, e.Last, e.Entries, e.Before, e.Chain) != nil {
+		raw, err = p.readPeers(ctx, logleaves.EpochPath(e.Number), logleaves.MaxEpochBytes, func(raw []byte) error {
+			var entries logleaves.EpochEntries
 			if err := wire.Decode(raw, &entries); err != nil {
 				return err
 			}
-			return evidence.CheckEntries(entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
+			return logleaves.CheckEntries(entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if err := p.log().PutFile(evidence.EpochPath(e.Number), raw); err != nil {
+	if err := p.log().PutFile(logleaves.EpochPath(e.Number), raw); err != nil {
 		return err
 	}
 	return p.outbox.dropEpoch(e)
@@ -102,7 +102,7 @@ func (o *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
 }
 
 // entries returns the entries from first to last that this node has.
-func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err error) {
+func (o *outbox) entries(first, last uint64) (out logleaves.EpochEntries, err error) {
 	err = o.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEntries).Cursor()
 		for k, raw := c.Seek(numberKey(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, raw = c.Next() {

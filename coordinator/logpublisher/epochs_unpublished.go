@@ -10,7 +10,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // heldPrefix starts the virtual paths at which other coordinators read unpublished (held) epochs. No file exists at
@@ -24,7 +24,7 @@ func heldPath(epoch uint64) string { return heldPrefix + strconv.FormatUint(epoc
 // not catch up until the longest running build has ended.
 type heldEpoch struct {
 	Item    raftfsm.EpochItem
-	Entries evidence.EpochEntries
+	Entries logleaves.EpochEntries
 }
 
 // Code is the canonical encoding.
@@ -33,7 +33,7 @@ func (h *heldEpoch) Code(c *wire.Coder) { h.Item.Code(c); h.Entries.Code(c) }
 // check verifies that the Raft entries in h are exactly those of epoch e, a stretch of entries that the transparency
 // log records by its indexes and its hash chain.
 func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
-	return evidence.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
+	return logleaves.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
 }
 
 // held returns an unpublished epoch as an encoded heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all
@@ -91,7 +91,7 @@ func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 	if err := wire.Decode(raw, h); err != nil {
 		return nil, err
 	}
-	if own, err := evidence.EpochLeaf(&h.Item); err != nil || string(own) != string(leaf) {
+	if own, err := logleaves.EpochLeaf(&h.Item); err != nil || string(own) != string(leaf) {
 		return nil, fmt.Errorf("the peer's copy of epoch %d does not match that epoch's leaf in the log", h.Item.Number)
 	}
 	return h, h.check(&h.Item)
@@ -100,7 +100,7 @@ func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 // copyHeld copies an unpublished epoch (a stretch of Raft entries) from a peer into the outbox. It checks the copy
 // against `leaf`, which is the epoch's leaf in the transparency log.
 func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, from peerLog) error {
-	raw, err := from.Read(ctx, heldPath(epoch), evidence.MaxEpochBytes)
+	raw, err := from.Read(ctx, heldPath(epoch), logleaves.MaxEpochBytes)
 	if err != nil {
 		return err
 	}
@@ -119,12 +119,12 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 	if e == nil || err != nil {
 		return err
 	}
-	leaf, err := evidence.EpochLeaf(e)
+	leaf, err := logleaves.EpochLeaf(e)
 	if err != nil {
 		return err
 	}
 	var h *heldEpoch
-	_, err = p.readPeers(ctx, heldPath(e.Number), evidence.MaxEpochBytes, func(raw []byte) (err error) {
+	_, err = p.readPeers(ctx, heldPath(e.Number), logleaves.MaxEpochBytes, func(raw []byte) (err error) {
 		h, err = readHeld(raw, leaf)
 		return err
 	})

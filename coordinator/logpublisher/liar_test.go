@@ -13,7 +13,7 @@ import (
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -126,7 +126,7 @@ func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
 // missing is fs.ErrNotExist for an epoch from a number on.
 func missing(path string, from uint64) error {
 	for n := from; n < from+100; n++ {
-		if path == evidence.EpochPath(n) {
+		if path == logleaves.EpochPath(n) {
 			return fs.ErrNotExist
 		}
 	}
@@ -195,16 +195,16 @@ func TestAnOutdatedStatusListIsNotCosigned(t *testing.T) {
 	ask := func(size uint64) error {
 		list, _, err := n.statusList(size)
 		check(t, err)
-		note, err := tlog.SignCheckpoint(evidence.StatusCheckpoint(n.origin, size, list), w.ClusterKey.Sign, w.ClusterKey.PKIX)
+		note, err := tlog.SignCheckpoint(logleaves.StatusCheckpoint(n.origin, size, list), w.ClusterKey.Sign, w.ClusterKey.PKIX)
 		check(t, err)
 		_, err = n.Cosign(t.Context(), note)
 		return err
 	}
 	check(t, ask(shown.Size-1))
-	event, err := evidence.KeyLeaf(&raftfsm.KeyItem{Account: w.Admin.ID, Role: "admin"})
+	event, err := logleaves.KeyLeaf(&raftfsm.KeyItem{Account: w.Admin.ID, Role: "admin"})
 	check(t, err)
 	check(t, n.outbox.db.change(func(tx *bbolt.Tx) error {
-		return keepEvents(tx, []evidence.Event{{Leaf: shown.Size - 1, Entry: event}})
+		return keepEvents(tx, []logleaves.Event{{Leaf: shown.Size - 1, Entry: event}})
 	}))
 	check(t, ask(shown.Size))
 	if err := ask(shown.Size - 1); err == nil || !strings.Contains(err.Error(), "the log has later events") {

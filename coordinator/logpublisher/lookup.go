@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -88,11 +88,11 @@ func (p *Publisher) Lookup(id ID) (*Logged, error) {
 		if out.Summary, err = p.entry(at.First+leaves-1, c, key, note); err != nil {
 			return nil, err
 		}
-		if out.Envelope, err = p.ReadFile(evidence.SummaryPath(id), attest.MaxBundleBytes); err != nil {
+		if out.Envelope, err = p.ReadFile(logleaves.SummaryPath(id), attest.MaxBundleBytes); err != nil {
 			return nil, err
 		}
 	}
-	if out.Transcript, err = p.ReadFile(evidence.TranscriptPath(at.Transcript), tlog.MaxFileBytes); err != nil {
+	if out.Transcript, err = p.ReadFile(logleaves.TranscriptPath(at.Transcript), tlog.MaxFileBytes); err != nil {
 		return nil, err
 	}
 	if at.Summary {
@@ -100,15 +100,15 @@ func (p *Publisher) Lookup(id ID) (*Logged, error) {
 		if err != nil {
 			return nil, err
 		}
-		content, _, _ := evidence.DeliveredManifest(&t.Build)
-		if out.Manifest, err = p.ReadFile(evidence.ManifestPath(content), tlog.MaxFileBytes); err != nil {
+		content, _, _ := logleaves.DeliveredManifest(&t.Build)
+		if out.Manifest, err = p.ReadFile(logleaves.ManifestPath(content), tlog.MaxFileBytes); err != nil {
 			return nil, err
 		}
 	}
-	if out.Status, err = p.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if out.Status, err = p.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	out.TrustedRoot, err = p.ReadFile(evidence.TrustedRootPath, tlog.MaxFileBytes)
+	out.TrustedRoot, err = p.ReadFile(logleaves.TrustedRootPath, tlog.MaxFileBytes)
 	return out, err
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -15,7 +15,7 @@ import (
 // read so far.
 type membership struct {
 	mu    sync.Mutex
-	known evidence.Membership
+	known logleaves.Membership
 	read  uint64
 }
 
@@ -96,7 +96,7 @@ func (p *Publisher) verifyPeerCheckpoint(note []byte) (*tlog.Opened, error) {
 		if version < len(chain) && build.MemberIndex(members, p.config.Self) < 0 {
 			break
 		}
-		trust := evidence.TrustIn(p.origin, key, members)
+		trust := logleaves.TrustIn(p.origin, key, members)
 		opened, err := trust.Open(note)
 		if err == nil {
 			return opened, nil
@@ -107,7 +107,7 @@ func (p *Publisher) verifyPeerCheckpoint(note []byte) (*tlog.Opened, error) {
 }
 
 // handsOver reports whether an event changes the group key or the members.
-func handsOver(e evidence.Event) bool {
-	l, err := evidence.Read(e.Entry)
+func handsOver(e logleaves.Event) bool {
+	l, err := logleaves.Read(e.Entry)
 	return err == nil && (l.Handover != nil || l.Roster != nil)
 }

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -59,9 +59,9 @@ func TestTheLogOutlivesItsFounder(t *testing.T) {
 	}
 	last := nodes[2]
 	shown := f.complete(last)
-	status, err := last.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+	status, err := last.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes)
 	check(t, err)
-	if m, _, err := evidence.StatusMembership(status, w.Genesis); err != nil || m.Version(shown.Size) != 4 {
+	if m, _, err := logleaves.StatusMembership(status, w.Genesis); err != nil || m.Version(shown.Size) != 4 {
 		t.Errorf("the status list beside the checkpoint shows roster %d: %v", m.Version(shown.Size), err)
 	}
 	eventually(t, "every epoch is shown", func() bool {
@@ -106,9 +106,9 @@ func TestHeldEpochsAreTakenOverAndStaySecret(t *testing.T) {
 		check(t, late.fsm.Restore(bytes.NewReader(snapshot)))
 		late.apply(w, back, end)
 		eventually(t, "it has caught up", func() bool { return late.CaughtUp() == nil })
-		_, err := late.ReadFile(heldPath(held.Number), evidence.MaxEpochBytes)
+		_, err := late.ReadFile(heldPath(held.Number), logleaves.MaxEpochBytes)
 		check(t, errors.Join(err, late.publishReadyEpochs(t.Context())))
-		for _, path := range []string{heldPath(held.Number), evidence.EpochPath(held.Number)} {
+		for _, path := range []string{heldPath(held.Number), logleaves.EpochPath(held.Number)} {
 			if _, err := tlog.ReadPublished(late.ReadFile, path); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("anybody asks for %s: %v", path, err)
 			}
@@ -118,11 +118,11 @@ func TestHeldEpochsAreTakenOverAndStaySecret(t *testing.T) {
 }
 
 func FuzzHeldEpoch(f *testing.F) {
-	h := &heldEpoch{Item: raftfsm.EpochItem{Number: 1, First: 3, Last: 3, Entries: 1}, Entries: evidence.EpochEntries{{Index: 3}}}
+	h := &heldEpoch{Item: raftfsm.EpochItem{Number: 1, First: 3, Last: 3, Entries: 1}, Entries: logleaves.EpochEntries{{Index: 3}}}
 	h.Item.Chain = raftfsm.Chain(ID{}, 3, wire.Encode(&h.Entries[0]))
-	leaf, _ := evidence.EpochLeaf(&h.Item)
+	leaf, _ := logleaves.EpochLeaf(&h.Item)
 	f.Add(wire.Encode(h))
-	f.Add(wire.Encode(&heldEpoch{Item: h.Item, Entries: evidence.EpochEntries{{Index: 3, Data: []byte{1}}}}))
+	f.Add(wire.Encode(&heldEpoch{Item: h.Item, Entries: logleaves.EpochEntries{{Index: 3, Data: []byte{1}}}}))
 	f.Add(wire.Encode(&heldEpoch{}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if got, err := readHeld(raw, leaf); err == nil && !bytes.Equal(wire.Encode(&got.Entries), wire.Encode(&h.Entries)) {

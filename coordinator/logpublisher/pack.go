@@ -17,7 +17,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // packer holds the state for packing the transparency log's files into compressed bundles, one for each range of
@@ -138,14 +138,14 @@ func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 }
 
 // leaves returns a half-open range of leaves of this node's log.
-func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
+func (p *Publisher) leaves(from, to uint64) (all []*logleaves.Leaf, err error) {
 	for from < to {
 		entries, err := p.log().EntriesFrom(from)
 		if err != nil {
 			return nil, err
 		}
 		for _, raw := range entries[:min(uint64(len(entries)), to-from)] {
-			leaf, err := evidence.Read(raw)
+			leaf, err := logleaves.Read(raw)
 			if err != nil {
 				return nil, fmt.Errorf("leaf %d: %w", from, err)
 			}
@@ -157,12 +157,12 @@ func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
 
 // publishedLeaves returns how many of the given leaves, counted from the first, have their files published. The count
 // stops at the first leaf that records an epoch (a stretch of Raft entries) whose entries are not published yet.
-func (p *Publisher) publishedLeaves(ctx context.Context, leaves []*evidence.Leaf) (int, error) {
+func (p *Publisher) publishedLeaves(ctx context.Context, leaves []*logleaves.Leaf) (int, error) {
 	held, err := p.outbox.nextEpoch()
 	for i, leaf := range leaves {
 		if held != nil && leaf.Epoch != nil && leaf.Epoch.Number >= held.Number {
 			// A node that is behind holds epochs that it has copied from a peer already.
-			if _, err := p.files.Read(ctx, evidence.EpochPath(leaf.Epoch.Number), evidence.MaxEpochBytes); errors.Is(err, fs.ErrNotExist) {
+			if _, err := p.files.Read(ctx, logleaves.EpochPath(leaf.Epoch.Number), logleaves.MaxEpochBytes); errors.Is(err, fs.ErrNotExist) {
 				return i, nil
 			}
 		}
@@ -172,7 +172,7 @@ func (p *Publisher) publishedLeaves(ctx context.Context, leaves []*evidence.Leaf
 
 // addFiles calls add with the files of the epochs and builds that begin in the given leaves. It adds them in log order,
 // which keeps similar files together. It calls `copied` for each file that had to be fetched from a peer.
-func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*evidence.Leaf, add, copied func(string, []byte) error) error {
+func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*logleaves.Leaf, add, copied func(string, []byte) error) error {
 	read := func(path string, limit int64, check func([]byte) error) ([]byte, error) {
 		raw, own := p.files.Read(ctx, path, limit)
 		if own == nil {
@@ -196,9 +196,9 @@ func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*eviden
 	}
 	for i, leaf := range leaves {
 		if e := leaf.Epoch; e != nil {
-			raw, err := read(evidence.EpochPath(e.Number), evidence.MaxEpochBytes, func(raw []byte) error { return checkEpoch(e, raw) })
+			raw, err := read(logleaves.EpochPath(e.Number), logleaves.MaxEpochBytes, func(raw []byte) error { return checkEpoch(e, raw) })
 			if err == nil {
-				err = add(evidence.EpochPath(e.Number), raw)
+				err = add(logleaves.EpochPath(e.Number), raw)
 			}
 			if err != nil {
 				return fmt.Errorf("epoch %d: %w", e.Number, err)

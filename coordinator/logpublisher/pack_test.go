@@ -20,7 +20,7 @@ import (
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -28,7 +28,7 @@ import (
 // run no loops, so only the test packs.
 func (f *farm) finished(padding int) (n, peer *node) {
 	f.t.Helper()
-	leaf, err := evidence.WithdrawalLeaf(new(raftfsm.WithdrawalItem))
+	leaf, err := logleaves.WithdrawalLeaf(new(raftfsm.WithdrawalItem))
 	check(f.t, err)
 	nodes := make([]*node, 2)
 	for i := range nodes {
@@ -48,7 +48,7 @@ func (f *farm) finished(padding int) (n, peer *node) {
 			return err == nil && e == nil
 		})
 		eventually(f.t, "there is a status list", func() bool {
-			_, err := n.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+			_, err := n.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes)
 			return err == nil
 		})
 	}
@@ -99,7 +99,7 @@ func TestAPackedLogIsReadAuditedAndMended(t *testing.T) {
 		t.Error("a range is packed before it is full or due")
 	}
 	// Damage is not packed: the file comes from a peer, or the range waits.
-	check(t, os.WriteFile(filepath.Join(dir, evidence.EpochPath(1)), []byte("damaged"), 0o644))
+	check(t, os.WriteFile(filepath.Join(dir, logleaves.EpochPath(1)), []byte("damaged"), 0o644))
 	f.reach(peer, false)
 	if err := n.packRanges(ctx, true); err == nil || len(loose(t, n)) != len(want) {
 		t.Errorf("with a damaged file and no peer: %v", err)
@@ -154,9 +154,9 @@ func TestAHeldEpochEndsTheBundle(t *testing.T) {
 			}
 		}
 	}
-	path := evidence.EpochPath(last.Number)
+	path := logleaves.EpochPath(last.Number)
 	check(t, errors.Join(n.outbox.hold(&heldEpoch{Item: *last}), os.Remove(filepath.Join(LogDir(n.config.Dir), path)), n.packRanges(ctx, true)))
-	if _, err := n.ReadFile(path, evidence.MaxEpochBytes); !errors.Is(err, fs.ErrNotExist) || n.packer.bundles.End(0) == 0 {
+	if _, err := n.ReadFile(path, logleaves.MaxEpochBytes); !errors.Is(err, fs.ErrNotExist) || n.packer.bundles.End(0) == 0 {
 		t.Errorf("the held epoch: %v; the bundle ends at %d", err, n.packer.bundles.End(0))
 	}
 	check(t, errors.Join(n.log().PutFile(path, []byte(want[path])), n.outbox.dropEpoch(last), n.packRanges(ctx, true)))
@@ -238,7 +238,7 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 	scrub("young", 0, false)
 	check(t, os.Chtimes(filepath.Join(dir, logarchive.Path(0)), time.Time{}, time.Now().Add(-25*time.Hour)))
 	scrub("old", 0, true)
-	if _, err := tlog.DirSource(dir).Read(ctx, evidence.EpochPath(1), evidence.MaxEpochBytes); !strings.Contains(fmt.Sprint(err), "history_store") {
+	if _, err := tlog.DirSource(dir).Read(ctx, logleaves.EpochPath(1), logleaves.MaxEpochBytes); !strings.Contains(fmt.Sprint(err), "history_store") {
 		t.Errorf("a reader without the bucket: %v", err)
 	}
 	clear(old)

@@ -22,8 +22,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -41,7 +41,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 	applying.Wait()
 	first := f.complete(nodes[0])
 	f.listsAll(nodes[0])
-	trust := evidence.Trust(w.Genesis)
+	trust := logleaves.Trust(w.Genesis)
 	for i, n := range nodes {
 		if got := f.complete(n); got != first {
 			t.Errorf("coordinator %d shows %+v, the first %+v", i, got, first)
@@ -55,7 +55,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 	for i := range first.Size {
 		raw, err := nodes[0].log().Entry(i)
 		check(t, err)
-		leaf, err := evidence.Read(raw)
+		leaf, err := logleaves.Read(raw)
 		check(t, err)
 		switch {
 		case leaf.Epoch != nil:
@@ -87,11 +87,11 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 		return err == nil && e == nil
 	})
 	eventually(t, "a status list of the whole log is shown", func() bool {
-		raw, err := nodes[2].ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+		raw, err := nodes[2].ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes)
 		if err != nil {
 			return false
 		}
-		list, _, err := evidence.OpenStatus(raw, trust)
+		list, _, err := logleaves.OpenStatus(raw, trust)
 		return err == nil && list.Size == first.Size
 	})
 	want := contents(t, nodes[1])
@@ -109,8 +109,8 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 	check(t, err)
 	s, err := w.Serve()
 	check(t, err)
-	whole := string(s.Files[evidence.TrustedRootPath])
-	before, err := evidence.TrustedRoot(w.Genesis, nil)
+	whole := string(s.Files[logleaves.TrustedRootPath])
+	before, err := logleaves.TrustedRoot(w.Genesis, nil)
 	check(t, err)
 	changed := slices.IndexFunc(w.Applied, func(a raftfsm.Applied) bool {
 		return slices.ContainsFunc(a.Items, func(i raftfsm.Item) bool { return i.Key != nil && i.Key.Role == raftfsm.RoleCluster })
@@ -121,7 +121,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 	f := newFarmOf(t, w)
 	dirs := []string{t.TempDir(), t.TempDir()}
 	root := func(n *node) string {
-		raw, err := n.ReadFile(evidence.TrustedRootPath, tlog.MaxFileBytes)
+		raw, err := n.ReadFile(logleaves.TrustedRootPath, tlog.MaxFileBytes)
 		check(t, err)
 		return string(raw)
 	}
@@ -143,7 +143,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 		}
 	}
 	// The first cannot write it for a while: it shows no checkpoint that needs the new key.
-	path := filepath.Join(LogDir(dirs[0]), evidence.TrustedRootPath)
+	path := filepath.Join(LogDir(dirs[0]), logleaves.TrustedRootPath)
 	check(t, os.Remove(path))
 	check(t, os.Mkdir(path, 0o700))
 	for _, n := range nodes {
@@ -162,7 +162,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 			t.Errorf("it is\n%s\nwant\n%s", got, whole)
 		}
 		n.stop()
-		check(t, os.Remove(filepath.Join(LogDir(dirs[i]), evidence.TrustedRootPath)))
+		check(t, os.Remove(filepath.Join(LogDir(dirs[i]), logleaves.TrustedRootPath)))
 		again := f.open(i, dirs[i])
 		if got := root(again); got != whole {
 			t.Errorf("after a restart it is\n%s\nwant\n%s", got, whole)
@@ -301,7 +301,7 @@ func TestWitnessesCosign(t *testing.T) {
 	f.complete(n)
 	note, err := n.ReadFile("checkpoint", tlog.MaxNoteBytes)
 	check(t, err)
-	trust := evidence.Trust(w.Genesis)
+	trust := logleaves.Trust(w.Genesis)
 	trust.Witnesses, trust.WitnessQuorum = []tlog.Cosigner{self}, 1
 	if _, err := trust.Open(note); err != nil {
 		t.Errorf("the witness' signature is missing: %v", err)
@@ -380,13 +380,13 @@ func TestNothingSecretIsShown(t *testing.T) {
 			waited++
 		}
 		for {
-			raw, err := p.ReadFile(evidence.EpochPath(shown+1), evidence.MaxEpochBytes)
+			raw, err := p.ReadFile(logleaves.EpochPath(shown+1), logleaves.MaxEpochBytes)
 			if errors.Is(err, os.ErrNotExist) {
 				break
 			}
 			check(t, err)
 			shown++
-			var entries evidence.EpochEntries
+			var entries logleaves.EpochEntries
 			check(t, wire.Decode(raw, &entries))
 			fsm.Read(func(s *raftfsm.State) { lookForSecrets(t, s, shown, entries) })
 		}
@@ -396,7 +396,7 @@ func TestNothingSecretIsShown(t *testing.T) {
 	}
 }
 
-func lookForSecrets(t *testing.T, s *raftfsm.State, epoch uint64, entries evidence.EpochEntries) {
+func lookForSecrets(t *testing.T, s *raftfsm.State, epoch uint64, entries logleaves.EpochEntries) {
 	t.Helper()
 	for i := range entries {
 		var batch build.Batch

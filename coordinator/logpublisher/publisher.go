@@ -19,8 +19,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -108,7 +108,7 @@ func LogDir(dir string) string { return dataformat.Log(dir) }
 // change. The caller must pass every applied entry to Take, from the first on.
 func Open(c Config) (_ *Publisher, err error) {
 	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1), wanted: make(chan struct{})}
-	p.membership.known = evidence.Founders(c.Genesis)
+	p.membership.known = logleaves.Founders(c.Genesis)
 	p.packer.bundles, p.packer.writing = logarchive.Open(LogDir(c.Dir), c.Bucket), make(chan struct{}, 1)
 	p.files = tlog.NewDir(LogDir(c.Dir), p.packer.bundles)
 	if err := p.openLog(); errors.Is(err, tlog.ErrDamaged) {
@@ -116,7 +116,7 @@ func Open(c Config) (_ *Publisher, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := p.log().PutFile(evidence.GenesisPath, wire.Encode(c.Genesis)); err != nil {
+	if err := p.log().PutFile(logleaves.GenesisPath, wire.Encode(c.Genesis)); err != nil {
 		return nil, err
 	}
 	if p.outbox, err = openOutbox(filepath.Join(c.Dir, "evidence.db"), c.Genesis.ClusterKey); err != nil {
@@ -296,7 +296,7 @@ func (p *Publisher) transcriptBytes(ctx context.Context, digest ID) ([]byte, err
 	if err != nil || len(raw) > 0 {
 		return raw, err
 	}
-	return p.readPeers(ctx, evidence.TranscriptPath(digest), build.MaxTranscriptBytes, func(raw []byte) error {
+	return p.readPeers(ctx, logleaves.TranscriptPath(digest), build.MaxTranscriptBytes, func(raw []byte) error {
 		_, err := build.ReadTranscript(raw, digest)
 		return err
 	})

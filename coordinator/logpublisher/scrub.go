@@ -15,7 +15,7 @@ import (
 	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -121,7 +121,7 @@ func (s *bundleScrub) checkCheckpoint() {
 		_, key, err = s.verifyClusterNote(s.origin, note)
 	}
 	if err == nil {
-		trust := evidence.TrustIn(s.origin, key, members)
+		trust := logleaves.TrustIn(s.origin, key, members)
 		_, err = trust.Open(note)
 	}
 	if err != nil && s.outbox.position().Leaves == size && !s.unsound.Swap(true) { // otherwise a new one is due anyway
@@ -141,7 +141,7 @@ func (p *Publisher) openLog() (err error) {
 		p.remade = append(p.remade, name)
 		return true
 	}
-	remake(evidence.GenesisPath, func(raw []byte) error { // that of another farm stays, and is refused
+	remake(logleaves.GenesisPath, func(raw []byte) error { // that of another farm stays, and is refused
 		var g raftfsm.Genesis
 		if err := wire.Decode(raw, &g); err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // maxPageBytes ends a page of settled builds early. Most transcripts have some kilobytes, a few have
@@ -68,7 +68,7 @@ func (p *Publisher) SettledIDs(digits string, limit int) (ids []ID, err error) {
 }
 
 func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, err error) {
-	raw, err := p.ReadFile(evidence.TranscriptPath(digest), build.MaxTranscriptBytes)
+	raw, err := p.ReadFile(logleaves.TranscriptPath(digest), build.MaxTranscriptBytes)
 	if err != nil {
 		return nil, 0, err
 	}

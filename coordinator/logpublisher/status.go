@@ -12,7 +12,7 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -58,18 +58,18 @@ func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 	if err != nil {
 		return fmt.Errorf("signing the status list: %w", err)
 	}
-	note, err := tlog.SignCheckpoint(evidence.StatusCheckpoint(p.origin, size, list), signer.Sign, signer.Public)
+	note, err := tlog.SignCheckpoint(logleaves.StatusCheckpoint(p.origin, size, list), signer.Sign, signer.Public)
 	if err != nil {
 		return fmt.Errorf("signing the status list: %w", err)
 	}
-	if note, err = p.collectCosignatures(ctx, note, evidence.StatusOrigin(p.origin), size, key); err != nil {
+	if note, err = p.collectCosignatures(ctx, note, logleaves.StatusOrigin(p.origin), size, key); err != nil {
 		return err
 	}
-	raw, err := evidence.SignedStatus(list, note)
+	raw, err := logleaves.SignedStatus(list, note)
 	if err != nil {
 		return err
 	}
-	return p.log().PutFile(evidence.StatusPath, raw)
+	return p.log().PutFile(logleaves.StatusPath, raw)
 }
 
 // statusList returns the list of withdrawn results and revoked keys as it was when the transparency log had `size`
@@ -79,7 +79,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 	if err != nil {
 		return nil, false, err
 	}
-	s := evidence.Status{Type: evidence.TypeStatus, Origin: p.origin, Size: size, Root: evidence.Hex(root), Events: []evidence.Event{}}
+	s := logleaves.Status{Type: logleaves.TypeStatus, Origin: p.origin, Size: size, Root: logleaves.Hex(root), Events: []logleaves.Event{}}
 	events, outdated, err := p.events(0, size)
 	if err != nil {
 		return nil, false, err
@@ -90,7 +90,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 }
 
 // events returns the events among the leaves [from, to) of this node's log. beyond is true if there are later events.
-func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool, err error) {
+func (p *Publisher) events(from, to uint64) (list []logleaves.Event, beyond bool, err error) {
 	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEvents).Cursor()
 		for k, entry := c.Seek(numberKey(from)); k != nil; k, entry = c.Next() {
@@ -99,7 +99,7 @@ func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool,
 				beyond = true
 				return nil
 			}
-			list = append(list, evidence.Event{Leaf: leaf, Entry: bytes.Clone(entry)})
+			list = append(list, logleaves.Event{Leaf: leaf, Entry: bytes.Clone(entry)})
 		}
 		return nil
 	})
@@ -116,11 +116,11 @@ func (p *Publisher) putTrustedRoot(size uint64) error {
 	if err != nil {
 		return err
 	}
-	root, err := evidence.TrustedRoot(p.config.Genesis, events)
+	root, err := logleaves.TrustedRoot(p.config.Genesis, events)
 	if err != nil {
 		return err
 	}
-	if err := p.log().PutFile(evidence.TrustedRootPath, root); err != nil {
+	if err := p.log().PutFile(logleaves.TrustedRootPath, root); err != nil {
 		return err
 	}
 	p.rooted = size
@@ -131,7 +131,7 @@ func (p *Publisher) putTrustedRoot(size uint64) error {
 // only if its own list for the same size of the transparency log is equal, and its log has no later event that belongs
 // on the list. So a reader knows that the list was complete at the time of the signature.
 func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, error) {
-	origin := evidence.StatusOrigin(p.origin)
+	origin := logleaves.StatusOrigin(p.origin)
 	opened, _, err := p.verifyClusterNote(origin, note)
 	if err != nil {
 		return nil, fmt.Errorf("cosigning: %w", err)
@@ -168,20 +168,20 @@ func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, err
 
 // eventsAmong returns the events among the leaves. Events are the leaves that status lists include. first is the number
 // of the first leaf.
-func eventsAmong(first uint64, leaves [][]byte) (events []evidence.Event, _ error) {
+func eventsAmong(first uint64, leaves [][]byte) (events []logleaves.Event, _ error) {
 	for i, raw := range leaves {
-		leaf, err := evidence.Read(raw)
+		leaf, err := logleaves.Read(raw)
 		if err != nil {
 			return nil, fmt.Errorf("leaf %d: %w", first+uint64(i), err)
 		}
 		if leaf.IsEvent() {
-			events = append(events, evidence.Event{Leaf: first + uint64(i), Entry: raw})
+			events = append(events, logleaves.Event{Leaf: first + uint64(i), Entry: raw})
 		}
 	}
 	return events, nil
 }
 
-func keepEvents(tx *bbolt.Tx, events []evidence.Event) error {
+func keepEvents(tx *bbolt.Tx, events []logleaves.Event) error {
 	for _, e := range events {
 		if err := tx.Bucket(bucketEvents).Put(numberKey(e.Leaf), e.Entry); err != nil {
 			return err

@@ -3,7 +3,7 @@ package logpublisher
 import (
 	"testing"
 
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // A client saves the status list as soon as a checkpoint covers its build, even the farm's first.
@@ -22,7 +22,7 @@ func TestAStatusListComesBeforeTheFirstCheckpoint(t *testing.T) {
 	_, _, err := n.logBatch(t.Context())
 	check(t, err)
 	check(t, n.checkpoint(t.Context()))
-	if _, err := n.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes); err != nil || n.log().Published().Size == 0 {
+	if _, err := n.ReadFile(logleaves.StatusPath, logleaves.MaxStatusBytes); err != nil || n.log().Published().Size == 0 {
 		t.Errorf("with a checkpoint of %d leaves: %v", n.log().Published().Size, err)
 	}
 }

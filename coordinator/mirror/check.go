@@ -9,8 +9,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 	"gavel/internal/base/retry"
 )
 
@@ -82,7 +82,7 @@ func (m *Mirror) NoOtherWorks() bool {
 	none := true
 	for _, of := range m.roster().Others {
 		m.peer(of.ID, func(p *peerState) {
-			if majority.Vote(of.Member) > 0 && !p.away && p.trouble == "" {
+			if quorumcall.Vote(of.Member) > 0 && !p.away && p.trouble == "" {
 				none = false
 			}
 		})
@@ -101,8 +101,8 @@ func (m *Mirror) Outage() error {
 	for _, of := range now.Others {
 		m.peer(of.ID, func(p *peerState) {
 			if p.answers && p.trouble == "" {
-				working += majority.Vote(of.Member)
-			} else if why == nil && p.trouble != "" && majority.Vote(of.Member) > 0 {
+				working += quorumcall.Vote(of.Member)
+			} else if why == nil && p.trouble != "" && quorumcall.Vote(of.Member) > 0 {
 				why = errors.New(p.trouble)
 			}
 		})

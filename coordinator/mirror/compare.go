@@ -12,8 +12,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 	"gavel/internal/base/retry"
 )
 
@@ -108,7 +108,7 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	if refills {
 		copies = everything
 	}
-	r := majority.Ask(ctx, m.roster(), m.check)
+	r := quorumcall.Ask(ctx, m.roster(), m.check)
 	for len(r.Open) > 0 {
 		a := <-r.Answers // check sets its own timeout
 		wasWhole := refills && a.Err == nil && m.isWhole(ctx, a.From)
@@ -120,7 +120,7 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 		}
 		r.Take(a)
 		if wasWhole && a.Err == nil {
-			wholes += majority.Vote(a.From.Member)
+			wholes += quorumcall.Vote(a.From.Member)
 		}
 	}
 	if err = errors.Join(ctx.Err(), await(context.WithoutCancel(ctx), r)); err == nil && refills {

@@ -11,7 +11,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/visibility"
-	"gavel/internal/base/deferwait"
+	"gavel/internal/base/deferredsync"
 )
 
 // Grants mirrors the records that say which blobs each account may read.
@@ -55,13 +55,13 @@ func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 }
 
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	here, synced := deferwait.Collect(ctx)
+	here, synced := deferredsync.Collect(ctx)
 	if err := g.Accounts.Grant(here, account, ds); err != nil {
 		return g.store.wrapLocalError(err)
 	}
 	spread := make(chan error, 1)
 	go func() { spread <- g.store.Spread(ctx, keysOf(ds, grantKey(account))...) }()
-	return deferwait.Do(ctx, func() error { return cmp.Or(g.store.wrapLocalError(synced()), <-spread) })
+	return deferredsync.Do(ctx, func() error { return cmp.Or(g.store.wrapLocalError(synced()), <-spread) })
 }
 
 // localGrants implements Local for this machine's grants, the records that say which account may read which blob. An
@@ -94,7 +94,7 @@ func (l localGrants) Put(ctx context.Context, items []Item) error {
 		}
 		of[account] = append(of[account], d)
 	}
-	ctx, synced := deferwait.Collect(ctx)
+	ctx, synced := deferredsync.Collect(ctx)
 	for account, ds := range of {
 		if err := l.accounts.Grant(ctx, account, ds); err != nil {
 			return err

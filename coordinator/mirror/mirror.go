@@ -11,8 +11,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/health"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 	"gavel/raftfsm/build"
 )
 
@@ -132,8 +132,8 @@ type Store struct {
 	uses   *uses  // nil unless ShareUses was called
 
 	confirmed *confirmed
-	takes     merger[*gavelv1.MirrorItem, majority.Roster]
-	haves     merger[string, *majority.Round[[]uint64]]
+	takes     merger[*gavelv1.MirrorItem, quorumcall.Roster]
+	haves     merger[string, *quorumcall.Round[[]uint64]]
 }
 
 // Add starts to mirror a store. retain is how long its unused items are kept; 0 means forever.

@@ -11,11 +11,11 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 )
 
-func (m *Mirror) roster() majority.Roster { return majority.RosterOf(m.config.Members) }
+func (m *Mirror) roster() quorumcall.Roster { return quorumcall.RosterOf(m.config.Members) }
 
 func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClient(p.Conn) }
 
@@ -23,7 +23,7 @@ func reason(p members.Peer, err error) string { return p.Name + ": " + status.Co
 
 // await returns nil as soon as the call has succeeded on a majority, counting this node as a success. Otherwise it
 // waits for all peers, so that the error includes each peer's reason.
-func await[T any](ctx context.Context, r *majority.Round[T]) error {
+func await[T any](ctx context.Context, r *quorumcall.Round[T]) error {
 	_ = r.While(ctx, func() bool { return r.Lacking() > 0 }) // the end of ctx is checked below
 	if r.Lacking() == 0 {
 		return nil
@@ -42,7 +42,7 @@ func await[T any](ctx context.Context, r *majority.Round[T]) error {
 // linger gives the peers that have not answered yet some more time, at most minorityGrace. It waits only for peers that
 // passed their last health check. Their answers matter because an item may be on only a minority of the coordinators,
 // after the members have changed or a copy was lost.
-func linger[T any](ctx context.Context, m *Mirror, r *majority.Round[T]) {
+func linger[T any](ctx context.Context, m *Mirror, r *quorumcall.Round[T]) {
 	ctx, cancel := context.WithTimeout(ctx, minorityGrace)
 	defer cancel()
 	_ = r.While(ctx, func() (alive bool) { // the end of the grace is no failure
@@ -54,7 +54,7 @@ func linger[T any](ctx context.Context, m *Mirror, r *majority.Round[T]) {
 }
 
 // continueInBackground lets the open calls continue in the background. It cancels the call to a peer that already has maxLate background calls.
-func continueInBackground[T any](m *Mirror, r *majority.Round[T]) {
+func continueInBackground[T any](m *Mirror, r *quorumcall.Round[T]) {
 	if len(r.Open) == 0 {
 		return
 	}

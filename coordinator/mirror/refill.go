@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 )
 
 // The values of Mirror.loss. A `whole` store has lost nothing, or is fully refilled. An `emptied` store has lost items and is not refilled yet.
@@ -55,7 +55,7 @@ func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 		return false, errors.New("another coordinator's store could not be copied. That store may hold the only copy of a blob: start that coordinator, or remove it from the farm")
 	}
 	for _, of := range m.config.Members.Others() {
-		m.peer(of.ID, func(p *peerState) { failed = failed || majority.Vote(of.Member) > 0 && !p.answers })
+		m.peer(of.ID, func(p *peerState) { failed = failed || quorumcall.Vote(of.Member) > 0 && !p.answers })
 	}
 	return !failed, nil
 }
@@ -75,10 +75,10 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 // lossAfter returns the new value of Mirror.loss after a damaged store has copied the items of a majority of the
 // coordinators. `wholes` is how many of the copied stores were undamaged. The result is `whole` if all members were
 // copied, or if every majority includes one of those undamaged stores. Otherwise it is `partial`.
-func lossAfter(r *majority.Round[any], wholes int) int32 {
+func lossAfter(r *quorumcall.Round[any], wholes int) int32 {
 	all := r.Own
 	for _, p := range r.Others {
-		all += majority.Vote(p.Member)
+		all += quorumcall.Vote(p.Member)
 	}
 	if r.Votes() == all || wholes+r.Majority > all {
 		return whole
@@ -97,7 +97,7 @@ func asksCertain(ctx context.Context) bool {
 }
 
 // lookupRoster returns the context and the roster for asking peers about items. This node has no vote if its answer "absent" cannot be trusted.
-func (m *Mirror) lookupRoster(ctx context.Context) (context.Context, majority.Roster) {
+func (m *Mirror) lookupRoster(ctx context.Context) (context.Context, quorumcall.Roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {
 		ctx = metadata.AppendToOutgoingContext(ctx, certainHeader, "1")

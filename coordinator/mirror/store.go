@@ -9,8 +9,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/visibility"
-	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
+	"gavel/coordinator/quorumcall"
 )
 
 // Spread sends items from this machine to all coordinators, including those that are still joining. It returns nil when
@@ -47,9 +47,9 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 		keys[i], bytes = item.Key, bytes+len(item.Content)
 	}
 	// Calls with a large item are not merged with others, because a large item may take minutes.
-	wait := func(ctx context.Context) (majority.Roster, error) { return s.offer(ctx, batch) }
+	wait := func(ctx context.Context) (quorumcall.Roster, error) { return s.offer(ctx, batch) }
 	if !slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) {
-		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (majority.Roster, error) {
+		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (quorumcall.Roster, error) {
 			return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: items})
 		})
 		wait = call.wait
@@ -65,9 +65,9 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 }
 
 // offer sends a batch to all peers, and waits until a majority has accepted it. This node counts as having accepted it.
-func (s *Store) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority.Roster, error) {
+func (s *Store) offer(ctx context.Context, batch *gavelv1.MirrorItems) (quorumcall.Roster, error) {
 	m := s.mirror
-	r := majority.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+	r := quorumcall.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
@@ -81,7 +81,7 @@ func (s *Store) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority
 // survey is the result of asking the coordinators which version they have of each item in keys. The field `here` has
 // this node's versions. The embedded Round has the versions of each peer that answered.
 type survey struct {
-	*majority.Round[[]uint64]
+	*quorumcall.Round[[]uint64]
 	keys []string
 	here []uint64
 }
@@ -111,9 +111,9 @@ func (s *Store) survey(ctx context.Context, keys []string, thorough bool) (*surv
 }
 
 // have asks all peers for their versions of items.
-func (s *Store) have(ctx context.Context, keys []string) *majority.Round[[]uint64] {
+func (s *Store) have(ctx context.Context, keys []string) *quorumcall.Round[[]uint64] {
 	ctx, of := s.mirror.lookupRoster(ctx)
-	return majority.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
+	return quorumcall.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -124,8 +124,8 @@ func (s *Store) have(ctx context.Context, keys []string) *majority.Round[[]uint6
 
 // haveMerged is like have, but shares the call with other callers. It returns the round when a majority has answered.
 // The caller must not change the round.
-func (s *Store) haveMerged(ctx context.Context, keys []string) (*majority.Round[[]uint64], error) {
-	call, at := s.haves.join(keys, 0, func(all []string) (*majority.Round[[]uint64], error) {
+func (s *Store) haveMerged(ctx context.Context, keys []string) (*quorumcall.Round[[]uint64], error) {
+	call, at := s.haves.join(keys, 0, func(all []string) (*quorumcall.Round[[]uint64], error) {
 		r := s.have(s.mirror.life, all)
 		defer r.Stop()
 		return r, await(s.mirror.life, r)
@@ -134,9 +134,9 @@ func (s *Store) haveMerged(ctx context.Context, keys []string) (*majority.Round[
 	if err != nil {
 		return nil, err
 	}
-	own := &majority.Round[[]uint64]{Roster: all.Roster, Open: all.Open}
+	own := &quorumcall.Round[[]uint64]{Roster: all.Roster, Open: all.Open}
 	for _, a := range all.Good {
-		own.Good = append(own.Good, majority.Answer[[]uint64]{From: a.From, Value: a.Value[at : at+len(keys)]})
+		own.Good = append(own.Good, quorumcall.Answer[[]uint64]{From: a.From, Value: a.Value[at : at+len(keys)]})
 	}
 	return own, nil
 }
@@ -148,7 +148,7 @@ func (v *survey) holders(i int) (n int) {
 	}
 	for _, a := range v.Good {
 		if a.Value[i] > 0 {
-			n += majority.Vote(a.From.Member)
+			n += quorumcall.Vote(a.From.Member)
 		}
 	}
 	return n
@@ -295,7 +295,7 @@ func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {
 
 // FetchAll is like Fetch, but fetches every item. Use it only for a small store.
 func (s *Store) FetchAll(ctx context.Context) error {
-	r := majority.Ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+	r := quorumcall.Ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		return nil, s.compare(ctx, p, everything)
 	})
 	defer r.Stop()

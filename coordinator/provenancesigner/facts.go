@@ -17,7 +17,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // opened holds evidence that was read from this coordinator's own index. Because the source is trusted, its signatures
@@ -29,7 +29,7 @@ type opened struct {
 }
 
 func (s *Server) open(p *lineage.Proof) (*opened, error) {
-	list, err := evidence.ReadUnverifiedStatus(p.Status)
+	list, err := logleaves.ReadUnverifiedStatus(p.Status)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "%s has no status list yet, so it cannot tell which results were withdrawn", s.farm.Name)
 	}

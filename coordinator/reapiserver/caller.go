@@ -9,7 +9,7 @@ import (
 
 	"gavel/api"
 	"gavel/coordinator/actioncache"
-	"gavel/coordinator/answers"
+	"gavel/coordinator/receivedresults"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/pipeline"
@@ -60,7 +60,7 @@ func (d *Service) identify(ctx context.Context) (*caller, error) {
 
 // sourceOfOrphaned finds the account and build settings with which an earlier process of this coordinator served
 // results before their verdict. This process needs those settings to submit the builds that verify the results.
-func (d *Service) sourceOfOrphaned(o answers.Order) (source, error) {
+func (d *Service) sourceOfOrphaned(o receivedresults.Order) (source, error) {
 	if o.ID != (build.ID{}) {
 		return d.sourceOfStandingOrder(o)
 	}

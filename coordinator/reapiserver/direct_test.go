@@ -10,7 +10,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/answers"
+	"gavel/coordinator/receivedresults"
 	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
@@ -79,7 +79,7 @@ func TestWhichDirectAnswersAreTaken(t *testing.T) {
 func TestAnAccountHearsOnlyOfItsOwnRefutedAnswers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	record := r.Book.Of(answers.Order{Account: requester.id()}, r.fsm)
+	record := r.Book.Of(receivedresults.Order{Account: requester.id()}, r.fsm)
 	for _, held := range []bool{true, false} {
 		g := &pipeline.Given{Client: cas.Empty, Action: cas.Empty, Manifest: &build.Manifest{Status: build.StatusExited}, Worker: worker.id(), WorkerName: string(worker)}
 		check(t, record.Open(t.Context(), g))

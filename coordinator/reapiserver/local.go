@@ -17,7 +17,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/visibility"
-	"gavel/coordinator/answers"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
@@ -129,7 +129,7 @@ func (d *Service) localOrder() (*tenantConfig, error) {
 		return nil, errors.New("the farm has no private pool: use gavel proxy, or a token")
 	}
 	pool, _ := d.Farm.PrivatePool(0)
-	return &tenantConfig{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, validators: localValidators, key: l.Key, flags: l.Flags}, err
+	return &tenantConfig{Order: receivedresults.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, validators: localValidators, key: l.Key, flags: l.Flags}, err
 }
 
 // userBlobs implements pipeline.UserBlobs.

@@ -26,11 +26,11 @@ import (
 	"gavel/cas/server"
 	"gavel/cas/visibility"
 	"gavel/coordinator/actioncache"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/images"
 	"gavel/coordinator/logpublisher"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/service"
 	"gavel/internal/node/localuser"
@@ -99,7 +99,7 @@ func newRig(t *testing.T) *rig {
 		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
 	})
 	r.Service = New(Config{
-		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Shared: true, Machine: "here"}, Log: log,
+		Farm: farm, Book: must(receivedresults.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Shared: true, Machine: "here"}, Log: log,
 		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
 	})
 	storage := server.New(server.Config{Instance: server.Instance{Store: store, Access: blobs.Access()}, AccountFrom: r.Caller, Stream: r.Stream, Names: table, Log: log})

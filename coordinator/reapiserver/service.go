@@ -19,7 +19,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/actioncache"
 	"gavel/coordinator/actiontimes"
-	"gavel/coordinator/answers"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/service"
 	"gavel/internal/base/retry"
 	"gavel/internal/bazel/buildevents"
@@ -35,8 +35,8 @@ const unusedFor = time.Hour
 // Config holds the arguments of New.
 type Config struct {
 	Farm *service.Server
-	Book *answers.Book
-	// Note records an answer for a Bazel invocation, as answers.Server.NoteAnswer does. It is called only for calls that
+	Book *receivedresults.Book
+	// Note records an answer for a Bazel invocation, as receivedresults.Server.NoteAnswer does. It is called only for calls that
 	// name an invocation.
 	Note    func(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error
 	Results actioncache.Config // New sets who calls, and under which order
@@ -51,7 +51,7 @@ type Service struct {
 	Config
 	// Cache is the farm's action cache.
 	Cache   *actioncache.Server
-	workers *answers.Direct
+	workers *receivedresults.Direct
 	server  *frontend.Server
 	arbiter *arbiter
 	times   *actiontimes.Server
@@ -62,7 +62,7 @@ type Service struct {
 
 // tenantConfig holds the order under which a caller builds, and the key that signs for it.
 type tenantConfig struct {
-	answers.Order
+	receivedresults.Order
 	pipeline   pipeline.Order
 	pool       string
 	validators uint32
@@ -81,7 +81,7 @@ type tenant struct {
 
 // New returns a coordinator's Remote Execution API service.
 func New(c Config) *Service {
-	d := &Service{Config: c, workers: answers.NewDirect(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
+	d := &Service{Config: c, workers: receivedresults.NewDirect(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
 	d.times = &actiontimes.Server{Farm: c.Farm, Table: cmp.Or(c.Times, new(actiontimes.Table))}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.requiredAssurance, d.platforms
 	c.Results.Client, c.Results.Valid = d.client, d.tokenValid

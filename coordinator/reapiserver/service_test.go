@@ -26,8 +26,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/blake3names"
-	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/receivedresults"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/fakefarm"
@@ -245,15 +245,15 @@ func TestAnswersFromBeforeTheStartAreConfirmedWithoutAClient(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	b, token := r.token()
-	give := func(o answers.Order, action *repb.Digest) {
+	give := func(o receivedresults.Order, action *repb.Digest) {
 		g := &pipeline.Given{Client: must(cas.FromProto(action)), Action: cas.Empty, Manifest: &build.Manifest{Status: build.StatusExited}, Build: build.ID{1}}
 		check(t, r.Book.Of(o, r.fsm).Open(t.Context(), g))
 	}
-	give(answers.Order{Account: requester.id()}, must(r.bazel(here, ann).upload("a")))
-	give(answers.Order{Account: other.id(), ID: token.Order(), LogKey: string(token.LogKey().Bytes())}, must(b.upload("b")))
-	give(answers.Order{Account: admin.id(), ID: build.ID{'x'}}, cas.Empty.Proto()) // its token has ended
+	give(receivedresults.Order{Account: requester.id()}, must(r.bazel(here, ann).upload("a")))
+	give(receivedresults.Order{Account: other.id(), ID: token.Order(), LogKey: string(token.LogKey().Bytes())}, must(b.upload("b")))
+	give(receivedresults.Order{Account: admin.id(), ID: build.ID{'x'}}, cas.Empty.Proto()) // its token has ended
 	check(t, r.Book.Close())
-	r.Book = must(answers.Open(r.book, true))
+	r.Book = must(receivedresults.Open(r.book, true))
 	var running sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	defer running.Wait()

@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/coordinator/actioncache"
-	"gavel/coordinator/answers"
+	"gavel/coordinator/receivedresults"
 	"gavel/coordinator/revokedstreams"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
@@ -115,7 +115,7 @@ func (d *Service) standingOrder(id build.ID, o *build.StandingOrder, logKey *sea
 		return tokens.Terms(o, info, a)
 	}
 	return &tenantConfig{
-		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
+		Order:    receivedresults.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
 		pipeline: pipeline.Order{Terms: terms, Caps: tokens.Caps(o), LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, validators: o.Validators, key: d.Farm.Signer,
 	}
 }
@@ -143,7 +143,7 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 // sourceOfStandingOrder returns the build settings of a standing order (an account's permission for the coordinators to
 // submit builds). It is for an order under which an earlier process of this coordinator served results, so it also
 // accepts an order that has ended since.
-func (d *Service) sourceOfStandingOrder(r answers.Order) (source, error) {
+func (d *Service) sourceOfStandingOrder(r receivedresults.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool
 	d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) })

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm"
 )
 
@@ -31,7 +31,7 @@ func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *g
 		}
 	}
 	s.FSM.Read(func(st *raftfsm.State) {
-		if out, err = books.View(st, caller, in.References); err == nil {
+		if out, err = payments.View(st, caller, in.References); err == nil {
 			out.UnbondingMillis = max(0, out.UnbondingMillis-s.Clock.UnwrittenMillis(st))
 		}
 	})

@@ -10,7 +10,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/visibility"
 	"gavel/coordinator/storage"
-	"gavel/internal/base/deferwait"
+	"gavel/internal/base/deferredsync"
 	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
@@ -126,11 +126,11 @@ func (c chargingAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Di
 
 // grantAll makes several grants with a single disk sync.
 func (c chargingAccess) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest) (err error) {
-	granting, granted := deferwait.Collect(ctx)
+	granting, granted := deferredsync.Collect(ctx)
 	for id, ds := range grants {
 		err = cmp.Or(err, c.Users.Grant(granting, id, ds))
 	}
-	return cmp.Or(deferwait.Do(ctx, granted), err)
+	return cmp.Or(deferredsync.Do(ctx, granted), err)
 }
 
 // uploadAccess implements the access rules of the blob store's gRPC server. It checks that the store has room. It charges

@@ -26,8 +26,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -96,7 +96,7 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 		if c := item.Certified; c != nil {
 			first, _ := slices.BinarySearch(served.Of, i)
 			end, _ := slices.BinarySearch(served.Of, i+1)
-			at := logpublisher.Place{First: uint64(first), Transcript: c.Transcript, Summary: served.Files[evidence.SummaryPath(c.Build)] != nil}
+			at := logpublisher.Place{First: uint64(first), Transcript: c.Transcript, Summary: served.Files[logleaves.SummaryPath(c.Build)] != nil}
 			for attempt := range end - first - 1 {
 				at.Attempts = append(at.Attempts, uint32(attempt))
 			}
@@ -115,9 +115,9 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 		id := wire.NewHasher("copy").U64(uint64(i)).Sum()
 		raw := bytes.ReplaceAll(served.Transcripts[b.Place.Transcript], b.Build[:], id[:])
 		leaves := served.Leaves[b.Place.First:][:len(b.Place.Attempts)+1]
-		put(evidence.SummaryPath(id), served.Files[evidence.SummaryPath(b.Build)])
+		put(logleaves.SummaryPath(id), served.Files[logleaves.SummaryPath(b.Build)])
 		b.Build, b.Place.Transcript, b.Place.First = id, build.TranscriptDigest(raw), uint64(len(served.Leaves))
-		put(evidence.TranscriptPath(b.Place.Transcript), raw)
+		put(logleaves.TranscriptPath(b.Place.Transcript), raw)
 		copies, served.Leaves = append(copies, b), append(served.Leaves, leaves...)
 	}
 	h.logged = append(copies, h.logged...)

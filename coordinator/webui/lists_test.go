@@ -17,7 +17,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // All parts share one farm, because playing its builds takes most of the time.
@@ -113,7 +113,7 @@ func (h *history) readsATranscriptOnce(t *testing.T) {
 			if err != nil || !bytes.Equal(got.Id, b.Build[:]) {
 				t.Fatalf("asked for build %x, got %x: %v", b.Build, got.GetId(), err)
 			}
-			h.must(os.RemoveAll(filepath.Join(h.LogDir, evidence.TranscriptPath(b.Place.Transcript))))
+			h.must(os.RemoveAll(filepath.Join(h.LogDir, logleaves.TranscriptPath(b.Place.Transcript))))
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/explainer"
+	"gavel/coordinator/rerunreasons"
 	"gavel/internal/bazel/explain"
 	"gavel/raftfsm/build"
 )
@@ -53,7 +53,7 @@ func (w *Window) whyRun(v *visit, r *run) *rerunReasons {
 // whyAction explains why one action of an invocation ran again. It returns nil if the action's result came from the
 // cache.
 func (w *Window) whyAction(v *visit, r *run, n *gavelv1.InvocationNote) *rerunReasons {
-	return rerunReasonsOf(w.explainer.OfActions(v.Context(), r.Run, []*gavelv1.InvocationNote{n}, explainer.PageTimeout))
+	return rerunReasonsOf(w.explainer.OfActions(v.Context(), r.Run, []*gavelv1.InvocationNote{n}, rerunreasons.PageTimeout))
 }
 
 // fillWhy adds to a build's page the reasons why the action ran again. It does so for an action of Bazel, and for the
@@ -68,7 +68,7 @@ func (w *Window) fillWhy(v *visit, p *buildPage) error {
 	}
 	b, err := w.Farm.Find(v.Context(), build.ID(p.Id))
 	if err == nil && w.explainer.Submitted(v.Context(), b) {
-		if y := rerunReasonsOf(w.explainer.OfBuild(v.Context(), b, explainer.PageTimeout)); y.Trouble != "" || y.Again() {
+		if y := rerunReasonsOf(w.explainer.OfBuild(v.Context(), b, rerunreasons.PageTimeout)); y.Trouble != "" || y.Again() {
 			p.Rerun = y
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"net/http"
 
 	"gavel/coordinator/buildindex"
-	"gavel/coordinator/explainer"
+	"gavel/coordinator/rerunreasons"
 	"gavel/coordinator/service"
 	"gavel/raftfsm/build"
 	"gavel/verify/tlog"
@@ -47,7 +47,7 @@ type Window struct {
 	loginStreams, publicStreams streams
 	comparing                   chan struct{} // full while results are compared
 	askingHolders               chan struct{} // has an element for each call of askHolder
-	explainer                   *explainer.Server
+	explainer                   *rerunreasons.Server
 }
 
 // New returns the handler for a coordinator's web pages. Paths that belong to no page are served from the transparency
@@ -59,7 +59,7 @@ func New(c Config) *Window {
 	if c.Builds == nil {
 		c.Builds = buildindex.New(buildindex.Config{Farm: c.Farm, Files: c.Files})
 	}
-	w := &Window{Config: c, comparing: make(chan struct{}, 1), explainer: explainer.New(c.Farm)}
+	w := &Window{Config: c, comparing: make(chan struct{}, 1), explainer: rerunreasons.New(c.Farm)}
 	w.askingHolders = make(chan struct{}, maxHolderCalls)
 	if c.Farm.Members != nil {
 		self, _ := c.Farm.Members.Now()

@@ -17,7 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/golang"
 	"gavel/internal/display/words"
@@ -25,10 +25,10 @@ import (
 )
 
 // Root is the directory in which a build finds all downloaded packages.
-const Root = lockfile.Root
+const Root = packagelocks.Root
 
 // None is the value of --lock that selects no lock file.
-const None = lockfile.None
+const None = packagelocks.None
 
 // Observer receives messages and progress while packages are downloaded. Both functions may be nil.
 type Observer struct {
@@ -134,7 +134,7 @@ func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, t
 		return nil, refusal.Unsubmitted(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.env)) {
-		if !lockfile.MaySet(name, "", s.env[name], false) {
+		if !packagelocks.MaySet(name, "", s.env[name], false) {
 			return nil, fmt.Errorf("gavel has a bug: no check would accept its variable %s=%s", name, s.env[name])
 		}
 		s.Env = append(s.Env, attest.EnvVar{Name: name, Value: s.env[name]})
@@ -302,7 +302,7 @@ func (s *Set) Empty() bool { return len(s.entries) == 0 }
 func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 	for _, v := range s.Env {
 		same := func(other attest.EnvVar) bool { return other.Name == v.Name }
-		separator, list := lockfile.Separators[v.Name]
+		separator, list := packagelocks.Separators[v.Name]
 		if at := slices.IndexFunc(a.Env, same); list && at >= 0 {
 			a.Env[at].Value += separator + v.Value
 		} else if !slices.ContainsFunc(given, same) {

@@ -7,7 +7,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/deps/fetch"
 	"gavel/verify/attest"
 )
@@ -31,7 +31,7 @@ type Here struct {
 // ParseFile parses "URL=sha256:HEX" or "URL=sha256:HEX=PATH". Without PATH, the file gets the last element of the URL's
 // path as its name.
 func ParseFile(text string) (File, error) {
-	d, err := lockfile.ParseDownload(text)
+	d, err := packagelocks.ParseDownload(text)
 	if err != nil {
 		return File{}, refusal.Malformed("--fetch %.300s: %v. Want URL=sha256:HEX or URL=sha256:HEX=PATH", fetch.Shown(text), err)
 	}

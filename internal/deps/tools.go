@@ -12,7 +12,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/base/pipefail"
 	"gavel/internal/base/userinput"
 	"gavel/internal/deps/cargo"
@@ -39,15 +39,15 @@ type tool struct {
 }
 
 var tools = []tool{
-	{"go", lockfile.Go, []string{"go.mod", "go.work.sum"}, []string{"go"}},
-	{"npm", lockfile.Npm, []string{"package.json"}, []string{"npm", "npx"}},
-	{"npm", lockfile.Pnpm, nil, []string{"pnpm"}},
-	{"npm", lockfile.Yarn, nil, []string{"yarn", "yarnpkg"}},
-	{"cargo", lockfile.Cargo, []string{"Cargo.toml"}, []string{"cargo"}},
-	{"python", lockfile.Pip, []string{"*.txt", "*.in", "requirements*.lock"}, []string{"pip", "pip3"}},
-	{"python", lockfile.Uv, nil, []string{"uv"}},
-	{"python", lockfile.Poetry, nil, []string{"poetry"}},
-	{"meson", lockfile.Meson, nil, []string{"meson"}},
+	{"go", packagelocks.Go, []string{"go.mod", "go.work.sum"}, []string{"go"}},
+	{"npm", packagelocks.Npm, []string{"package.json"}, []string{"npm", "npx"}},
+	{"npm", packagelocks.Pnpm, nil, []string{"pnpm"}},
+	{"npm", packagelocks.Yarn, nil, []string{"yarn", "yarnpkg"}},
+	{"cargo", packagelocks.Cargo, []string{"Cargo.toml"}, []string{"cargo"}},
+	{"python", packagelocks.Pip, []string{"*.txt", "*.in", "requirements*.lock"}, []string{"pip", "pip3"}},
+	{"python", packagelocks.Uv, nil, []string{"uv"}},
+	{"python", packagelocks.Poetry, nil, []string{"poetry"}},
+	{"meson", packagelocks.Meson, nil, []string{"meson"}},
 }
 
 // readers maps each tool family to the function that parses its lock files. See fetch.Wanted.

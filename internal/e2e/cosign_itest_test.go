@@ -18,7 +18,7 @@ import (
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // cosign and slsa-verifier accept what a farm has just made, without a network and without the
@@ -119,12 +119,12 @@ func replaceClusterKey(t *testing.T, f *farmtest.Farm, before []publictool.Signe
 	// The audit waits until a checkpoint covers that epoch. The export may read any coordinator's copy of its entries.
 	do("audit", "--fresh", "--farm", f.Dir)
 	farmtest.Eventually(t, func() bool {
-		published, err := filepath.Glob(filepath.Join(f.Dir, "coordinator-*", "tlog", evidence.EpochPath(1)))
+		published, err := filepath.Glob(filepath.Join(f.Dir, "coordinator-*", "tlog", logleaves.EpochPath(1)))
 		return err == nil && len(published) == len(f.File().Endpoints)
 	}, "a coordinator has not published the first epoch")
 	f.Stop()
 	dir := farmdir.Dir(f.Dir).Attestations(r.Build)
-	newRoot := filepath.Join(f.Dir, "coordinator-1", "tlog", evidence.TrustedRootPath)
+	newRoot := filepath.Join(f.Dir, "coordinator-1", "tlog", logleaves.TrustedRootPath)
 	after := []publictool.SignedBundle{
 		{Path: filepath.Join(dir, dossier.FileSummary), Key: filepath.Join(dir, dossier.FileClusterKey), Predicate: attest.PredicateVSA},
 		{Path: r.Attestations[0], Key: strings.TrimSuffix(r.Attestations[0], ".sigstore.json") + ".pub", Predicate: "slsaprovenance1"},
@@ -145,7 +145,7 @@ func replaceClusterKey(t *testing.T, f *farmtest.Farm, before []publictool.Signe
 	copied := filepath.Join(t.TempDir(), "export")
 	do("audit", "export", "-o", copied, "--farm", f.Dir)
 	do("audit", "--dir", copied, "--fresh", "--genesis", filepath.Join(f.Dir, "genesis.bin"))
-	if raw, err := os.ReadFile(filepath.Join(copied, evidence.TrustedRootPath)); err != nil || !bytes.Contains(raw, []byte(`"end":`)) {
+	if raw, err := os.ReadFile(filepath.Join(copied, logleaves.TrustedRootPath)); err != nil || !bytes.Contains(raw, []byte(`"end":`)) {
 		t.Errorf("the export's root is %s (%v)", raw, err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -310,7 +310,7 @@ func playDockerFarm(t *testing.T) {
 	if code, _, stderr := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--image", id, t.TempDir(), "--", "true"); code != client.ExitUsage {
 		t.Errorf("an image that only the engine has: %d %s", code, stderr)
 	}
-	f.Restart(func(s *founding.Settings) { s.DockerImages = []string{id} })
+	f.Restart(func(s *newfarm.Settings) { s.DockerImages = []string{id} })
 	if r := f.Submit(farmtest.Honest, "--image", id).Report(client.ExitDone); r.Verdict != "judged" || r.Winner != "worker-8" {
 		t.Errorf("report: %+v", r)
 	}

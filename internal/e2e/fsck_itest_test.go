@@ -17,7 +17,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/dossier"
@@ -60,12 +60,12 @@ func TestTesseraReadsAFarmsLog(t *testing.T) {
 	}
 	readJSONFile(t, filepath.Join(f.Dir, "up.json"), &file)
 	for i, port := range file.LogPorts {
-		farmtest.Eventually(t, func() bool { ok, _ := read("http://" + founding.Address("127.0.0.1", port) + "/"); return ok }, "fsck reads the log of coordinator %d", i+1)
+		farmtest.Eventually(t, func() bool { ok, _ := read("http://" + newfarm.Address("127.0.0.1", port) + "/"); return ok }, "fsck reads the log of coordinator %d", i+1)
 	}
 	// A changed tile is found. The copy is of a log that does not grow.
 	f.Stop()
 	copied := t.TempDir()
-	if err := os.CopyFS(copied, os.DirFS(filepath.Join(f.Dir, founding.CoordinatorName(1), "tlog"))); err != nil {
+	if err := os.CopyFS(copied, os.DirFS(filepath.Join(f.Dir, newfarm.CoordinatorName(1), "tlog"))); err != nil {
 		t.Fatal(err)
 	}
 	if ok, out := read("file://" + copied + "/"); !ok {

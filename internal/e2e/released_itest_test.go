@@ -30,7 +30,7 @@ import (
 	"gavel/cmd/gavel/cluster"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/protocol/buildterms"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/testkit/compat"
@@ -67,7 +67,7 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Audits()
 			var status cluster.ClusterReport
 			f.Ask(&status, "cluster", "status")
-			if settings, err := founding.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (status.Rules == uint32(build.NewestRules)) {
+			if settings, err := newfarm.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (status.Rules == uint32(build.NewestRules)) {
 				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", status.Rules, settings, err)
 			} else if !settings.Private {
 				refusesNewBuilds(t, f)
@@ -241,9 +241,9 @@ func (b *bazelFarm) verifyDownloads() {
 func (b *bazelFarm) startCoordinators() (stop func()) {
 	d := farmdir.Dir(b.f.Dir)
 	b.must(d.Trust(new(api.Options))) // fails at once for a farm of another draft of the rules
-	s, err := founding.ReadSettings(d)
+	s, err := newfarm.ReadSettings(d)
 	b.must(err)
-	b.must(founding.WriteConfigs(d, s)) // they name the directory in which the farm was made
+	b.must(newfarm.WriteConfigs(d, s)) // they name the directory in which the farm was made
 	var stops []func()
 	stop = sync.OnceFunc(func() {
 		for _, stop := range stops {
@@ -252,8 +252,8 @@ func (b *bazelFarm) startCoordinators() (stop func()) {
 	})
 	b.t.Cleanup(stop)
 	for i := range s.Coordinators {
-		name := founding.CoordinatorName(i + 1)
-		node := farmtest.Play(context.Background(), "coordinator", "--config", filepath.Join(d.Node(name), founding.ConfigName(name)))
+		name := newfarm.CoordinatorName(i + 1)
+		node := farmtest.Play(context.Background(), "coordinator", "--config", filepath.Join(d.Node(name), newfarm.ConfigName(name)))
 		var said farmtest.SyncBuffer
 		node.Stderr = &said
 		b.must(node.Start())

@@ -15,7 +15,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/coordinator"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/kube"
 	"gavel/internal/kube/kubetest"
 	"gavel/internal/testkit/longtest"
@@ -36,7 +36,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	machine := founding.Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0"}
+	machine := newfarm.Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0"}
 	_, err := machine.Found(ctx, false)
 	check(err)
 	config, err := coordinator.LoadConfig(machine.ConfigFile())
@@ -72,7 +72,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	// A handmade invitation is in the last two thirds of the wanted life.
 	handmade, err := admin.Invite(ctx, &client.Invite{
 		Role: escrow.Worker, Operator: "acme", Life: 59 * time.Hour, Stake: new(7 * escrow.One),
-		Reuse: &client.Reuse{AtOnce: 20, Wait: time.Minute, Payee: founding.RequesterName},
+		Reuse: &client.Reuse{AtOnce: 20, Wait: time.Minute, Payee: newfarm.RequesterName},
 	})
 	check(err)
 	secret, err := api.Release.Invitations(ctx)
@@ -83,7 +83,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	if renewed.ID() == handmade.ID() || renewed.Operator != "acme" || renewed.Stake != handmade.Stake || renewed.Sponsor != handmade.Sponsor {
 		t.Errorf("the renewed invitation is for %s, with a stake of %s", renewed.Operator, renewed.Stake)
 	}
-	if len(valid) != 1 || valid[0].AtOnce != 20 || valid[0].WaitMillis != 60_000 || valid[0].Payee != founding.RequesterName {
+	if len(valid) != 1 || valid[0].AtOnce != 20 || valid[0].WaitMillis != 60_000 || valid[0].Payee != newfarm.RequesterName {
 		t.Fatalf("after the renewal the farm lists %v, want one invitation with the former terms", valid)
 	}
 	check(round(ctx))

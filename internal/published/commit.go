@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/base/machinefault"
 	"gavel/verify/gitsource"
 )
@@ -66,12 +66,12 @@ func output(git *exec.Cmd) (string, error) {
 }
 
 // findRelease returns a tag, or a commit that is named by its id. Without a name it returns the tag of HEAD.
-func findRelease(ctx context.Context, clone, name string) (*checkout.Tag, error) {
-	tag, err := checkout.FindTag(ctx, clone, name)
+func findRelease(ctx context.Context, clone, name string) (*gitcheckout.Tag, error) {
+	tag, err := gitcheckout.FindTag(ctx, clone, name)
 	if err == nil || !commitID.MatchString(name) {
 		return tag, err
 	}
-	out, err := output(checkout.Git(ctx, clone, "rev-parse", "--verify", name+"^{commit}"))
+	out, err := output(gitcheckout.Git(ctx, clone, "rev-parse", "--verify", name+"^{commit}"))
 	if machinefault.Is(err) {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func findRelease(ctx context.Context, clone, name string) (*checkout.Tag, error)
 		return nil, fmt.Errorf("the clone %s has no tag and no commit %s", clone, name)
 	}
 	id := strings.TrimSpace(out)
-	if out, err = output(checkout.Git(ctx, clone, "rev-parse", "--show-prefix", "--show-cdup")); err != nil {
+	if out, err = output(gitcheckout.Git(ctx, clone, "rev-parse", "--show-prefix", "--show-cdup")); err != nil {
 		return nil, err
 	}
 	place := append(strings.Split(out, "\n"), "")
@@ -88,15 +88,15 @@ func findRelease(ctx context.Context, clone, name string) (*checkout.Tag, error)
 		return nil, err
 	}
 	// A build may take its version from the tag.
-	tags, err := output(checkout.Git(ctx, clone, "for-each-ref", "--points-at="+id, "--format=%(refname:strip=2)", "refs/tags"))
+	tags, err := output(gitcheckout.Git(ctx, clone, "for-each-ref", "--points-at="+id, "--format=%(refname:strip=2)", "refs/tags"))
 	if names := strings.Fields(tags); len(names) == 1 {
 		name = names[0]
 	}
-	return &checkout.Tag{Name: name, Commit: id, Top: filepath.Join(dir, place[1]), Prefix: place[0]}, err
+	return &gitcheckout.Tag{Name: name, Commit: id, Top: filepath.Join(dir, place[1]), Prefix: place[0]}, err
 }
 
 // read lists the commit of a tag. The caller must call close, also after an error.
-func (c *commit) read(ctx context.Context, tag *checkout.Tag) error {
+func (c *commit) read(ctx context.Context, tag *gitcheckout.Tag) error {
 	c.ctx, c.files, c.directories = ctx, map[string]*entry{}, map[string]bool{".": true}
 	c.lacking = map[string]bool{}
 	c.links = map[string]bool{}
@@ -154,7 +154,7 @@ func (c *commit) addSubmodule(in *repository, name, id string) error {
 	c.addDirectory(in.at + name)
 	_, err := os.Lstat(filepath.Join(r.dir, ".git"))
 	if err == nil && filepath.IsLocal(name) {
-		err = checkout.Git(c.ctx, r.dir, "cat-file", "-e", id+"^{commit}").Run()
+		err = gitcheckout.Git(c.ctx, r.dir, "cat-file", "-e", id+"^{commit}").Run()
 	}
 	if machinefault.Is(err) {
 		return err

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // replaceObject gives the object that a revision names in a clone the content that a revision has in another clone.
 func replaceObject(t *testing.T, clone, revision, other, otherRevision string) {
 	t.Helper()
 	name := func(dir, revision string) string {
-		return filepath.Join(dir, checkout.ObjectPath(strings.TrimSpace(git(t, dir, "rev-parse", revision))))
+		return filepath.Join(dir, gitcheckout.ObjectPath(strings.TrimSpace(git(t, dir, "rev-parse", revision))))
 	}
 	must(t, os.Rename(name(other, otherRevision), name(clone, revision)))
 }

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/verify/gitsource"
 )
 
@@ -25,7 +25,7 @@ const attributesName = ".gitattributes"
 // are applied. It runs git in a new repository. That repository has none of the clone's settings, so no filter program
 // can run. It has only copies of checked objects, because git archive does not compare an object with its id.
 func (r *repository) export(ctx context.Context, paths []string, use func(path string, content io.Reader) error) error {
-	short, err := output(checkout.Git(ctx, r.dir, "rev-parse", "--short", r.commit)) // its length grows with the clone
+	short, err := output(gitcheckout.Git(ctx, r.dir, "rev-parse", "--short", r.commit)) // its length grows with the clone
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r *repository) export(ctx context.Context, paths []string, use func(path s
 		return err
 	}
 	for some := range slices.Chunk(paths, pathsAtOnce) {
-		git := checkout.Isolated(ctx, temp, append([]string{"--git-dir=.git", "--literal-pathspecs", "archive", "--format=tar", r.commit, "--"}, some...)...)
+		git := gitcheckout.Isolated(ctx, temp, append([]string{"--git-dir=.git", "--literal-pathspecs", "archive", "--format=tar", r.commit, "--"}, some...)...)
 		if err := readExport(git, use); err != nil {
 			return fmt.Errorf("applying the commit's .gitattributes: %w", err)
 		}
@@ -62,7 +62,7 @@ func (r *repository) export(ctx context.Context, paths []string, use func(path s
 // copyTag gives the repository in dir the release's tag, for placeholders such as $Format:%(describe)$. It makes an annotated tag if the
 // clone's is one, because git describe knows no others by default.
 func (r *repository) copyTag(ctx context.Context, dir string) error {
-	kind, err := output(checkout.Git(ctx, r.dir, "cat-file", "-t", "refs/tags/"+r.tag))
+	kind, err := output(gitcheckout.Git(ctx, r.dir, "cat-file", "-t", "refs/tags/"+r.tag))
 	if err != nil {
 		return ctx.Err() // the release is a commit without a tag
 	}
@@ -70,7 +70,7 @@ func (r *repository) copyTag(ctx context.Context, dir string) error {
 	if strings.TrimSpace(kind) == "tag" {
 		args = append(args, "--annotate", "--message=release")
 	}
-	if _, err := output(checkout.Isolated(ctx, dir, append(args, "--", r.tag, r.commit)...)); err != nil {
+	if _, err := output(gitcheckout.Isolated(ctx, dir, append(args, "--", r.tag, r.commit)...)); err != nil {
 		return fmt.Errorf("applying the commit's .gitattributes: %w", err)
 	}
 	return nil
@@ -119,7 +119,7 @@ func (r *repository) copyBlob(dir string, f gitsource.Listed) error {
 
 // writeObject writes a loose object into the .git of dir.
 func writeObject(dir, id, kind string, sizeBytes int64, content io.Reader) error {
-	name := filepath.Join(dir, filepath.FromSlash(checkout.ObjectPath(id)))
+	name := filepath.Join(dir, filepath.FromSlash(gitcheckout.ObjectPath(id)))
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func writeObject(dir, id, kind string, sizeBytes int64, content io.Reader) error
 		return err
 	}
 	out := bufio.NewWriter(f)
-	return errors.Join(checkout.WriteLoose(out, kind, sizeBytes, content), out.Flush(), f.Close())
+	return errors.Join(gitcheckout.WriteLoose(out, kind, sizeBytes, content), out.Flush(), f.Close())
 }
 
 func readExport(git *exec.Cmd, use func(path string, content io.Reader) error) error {

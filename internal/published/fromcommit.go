@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/published/archive"
 	"gavel/internal/published/ecosystem"
 )
@@ -78,7 +78,7 @@ func (c *commit) compare(m *archive.Member, source string, anyMode bool) *remain
 	case m.Kind == archive.Directory && c.directories[followed]:
 		return nil
 	case submodule != "":
-		return unread(undecided, "it lies in the submodule %q, which the clone lacks. Check the release out, and run `%s`", submodule, checkout.FetchSubmodules)
+		return unread(undecided, "it lies in the submodule %q, which the clone lacks. Check the release out, and run `%s`", submodule, gitcheckout.FetchSubmodules)
 	case exact == nil && e == nil && !c.directories[followed]:
 		return unread(absent, "the commit has no such %s", kindName(m))
 	case m.Kind == archive.Link && exact != nil && exact.isLink():
@@ -129,7 +129,7 @@ func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainde
 	if r := compareMode(m, e, anyMode); r != nil {
 		return r
 	}
-	local, err := checkout.LFSPath(c.ctx, e.in.dir, sum)
+	local, err := gitcheckout.LFSPath(c.ctx, e.in.dir, sum)
 	if err == nil {
 		_, err = os.Stat(local)
 	}

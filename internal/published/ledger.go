@@ -13,7 +13,7 @@ import (
 	"path"
 	"slices"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/published/compare"
 	"gavel/internal/published/ecosystem"
 )
@@ -27,7 +27,7 @@ const (
 
 // Ledger tracks the comparison of several published files with one commit. It is not safe for concurrent use.
 type Ledger struct {
-	Release  *checkout.Tag
+	Release  *gitcheckout.Tag
 	Accounts []*Account
 	// Build describes the jobs that ran, or why none could run. The caller sets it.
 	Build Build

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // item is a file, a link or a directory. The text of a link is its target.
@@ -55,7 +55,7 @@ func must(t *testing.T, err error) {
 
 func git(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	out, err := output(checkout.Isolated(t.Context(), dir, append([]string{"-c", "user.name=a", "-c", "user.email=a@example.org"}, args...)...))
+	out, err := output(gitcheckout.Isolated(t.Context(), dir, append([]string{"-c", "user.name=a", "-c", "user.email=a@example.org"}, args...)...))
 	must(t, err)
 	return out
 }

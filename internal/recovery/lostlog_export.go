@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -29,8 +29,8 @@ type export struct {
 	keptBuilds map[raftfsm.ID]bool // the builds that had settled by then
 
 	// These fields have only events after the last kept entry.
-	keyChanges     map[raftfsm.ID]*evidence.Key // the last of each account
-	withdrawals    []*evidence.Withdrawal
+	keyChanges     map[raftfsm.ID]*logleaves.Key // the last of each account
+	withdrawals    []*logleaves.Withdrawal
 	removedWorkers map[raftfsm.ID]bool    // by the admin
 	invitations    []build.JoinInvitation // that were used or revoked
 	revokedInvites map[raftfsm.ID]bool
@@ -39,7 +39,7 @@ type export struct {
 // readExport audits an export, and checks that it continues the kept history.
 func readExport(ctx context.Context, kept Kept, o CompareOptions) (*export, error) {
 	x := &export{
-		keptBuilds: map[raftfsm.ID]bool{}, keyChanges: map[raftfsm.ID]*evidence.Key{},
+		keptBuilds: map[raftfsm.ID]bool{}, keyChanges: map[raftfsm.ID]*logleaves.Key{},
 		removedWorkers: map[raftfsm.ID]bool{}, revokedInvites: map[raftfsm.ID]bool{},
 	}
 	report, err := x.audit(ctx, kept, o)
@@ -145,7 +145,7 @@ func (x *export) readLeaves(ctx context.Context, dir string, audited *audit.Repo
 			return err
 		}
 		for _, raw := range leaves {
-			switch leaf, err := evidence.Read(raw); {
+			switch leaf, err := logleaves.Read(raw); {
 			case err != nil:
 				return err
 			case leaf.Key != nil && leaf.Key.Index > lastKept:

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -21,7 +21,7 @@ func findKey(dirs []string, key raftfsm.ID) (file string, found bool) {
 			if !isPublic || !isFile(file) || !isFile(file+keys.PublicSuffix) {
 				continue
 			}
-			if pkix, err := books.ReadPublicKey(file + keys.PublicSuffix); err == nil && build.AccountID(pkix) == key {
+			if pkix, err := payments.ReadPublicKey(file + keys.PublicSuffix); err == nil && build.AccountID(pkix) == key {
 				return file, true
 			}
 		}

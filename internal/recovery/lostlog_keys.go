@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 // listKeys lists the revoked and replaced keys of all accounts except the admin and the remaining coordinator.
@@ -34,7 +34,7 @@ func (c *comparison) listKeys() {
 }
 
 // listReplacement lists a replaced key. The admin can replace only a revoked key, so the commands in revoke come first.
-func (c *comparison) listReplacement(a *raftfsm.Account, change *evidence.Key, revoke []string) {
+func (c *comparison) listReplacement(a *raftfsm.Account, change *logleaves.Key, revoke []string) {
 	file, found, commands := c.rotation(a.Name, change)
 	var notes []string
 	if !found {
@@ -64,7 +64,7 @@ func (c *comparison) listAdminKey() {
 
 // rotation returns the commands that replace an account's key, and the file of the new key. A new key must sign its own
 // rotation. So the commands make another key, unless the file of the logged key is found.
-func (c *comparison) rotation(name string, change *evidence.Key) (file string, found bool, commands []string) {
+func (c *comparison) rotation(name string, change *logleaves.Key) (file string, found bool, commands []string) {
 	file, found = findKey(c.options.KeyDirs, newKeyOf(change))
 	if !found {
 		file = freeKeyFile(c.options.NewKeyDir, name+"-new")
@@ -73,7 +73,7 @@ func (c *comparison) rotation(name string, change *evidence.Key) (file string, f
 	return file, found, append(commands, c.asAdmin(withReason(change.Reason, "keys", "rotate", name, file)...))
 }
 
-func newKeyOf(change *evidence.Key) raftfsm.ID {
+func newKeyOf(change *logleaves.Key) raftfsm.ID {
 	pkix, _ := hex.DecodeString(string(change.NewKey)) // a leaf with other text is not read
 	return build.AccountID(pkix)
 }

@@ -17,7 +17,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 func must[T any](v T, err error) T {
@@ -176,7 +176,7 @@ func TestUnusableExportsAreRefused(t *testing.T) {
 	f.admit("staff")
 
 	damaged := f.export()
-	epoch := filepath.Join(damaged, evidence.EpochPath(f.State().Evidence().Epochs))
+	epoch := filepath.Join(damaged, logleaves.EpochPath(f.State().Evidence().Epochs))
 	f.check(os.WriteFile(epoch, []byte(strings.ReplaceAll(string(must(os.ReadFile(epoch))), "staff", "stuff")), 0o600))
 
 	forged := t.TempDir()

@@ -16,7 +16,7 @@ var mappedPackages = []string{
 	"raftfsm", "raftfsm/build", "worker", "api/client", "coordinator/service",
 	"cmd/gavel/account", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/cli", "cmd/gavel/cluster", "cmd/gavel/jobs",
 	"cmd/gavel/keys", "cmd/gavel/lab", "cmd/gavel/login", "cmd/gavel/market", "cmd/gavel/proof", "cmd/gavel/rebuild",
-	"cmd/gavel/up", "cmd/gavel/worker", "internal/farmdir/founding",
+	"cmd/gavel/up", "cmd/gavel/worker", "internal/farmdir/newfarm",
 }
 
 // The doc.go of each mapped package lists its files. A file that the map lacks has no stage or group,

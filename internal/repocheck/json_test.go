@@ -70,7 +70,7 @@ var encoded = []struct{ by, name string }{
 	{"team withdrawn (each)", "api/client.Fallen"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
 	{"ticket list --draw", "cmd/gavel/market.ticketCase"},
-	{"treasurer run (each)", "internal/money/books.Event"},
+	{"treasurer run (each)", "internal/money/payments.Event"},
 	{"verify", "verify/dossier.Report"},
 	{"verify of an invoice", "cmd/gavel/proof.invoiceReport"},
 	{"version", "cmd/gavel/cli.builtFrom"},
@@ -82,7 +82,7 @@ var encoded = []struct{ by, name string }{
 	{"file of lab clear", "internal/lab/cases.Case"},
 	{"file of verify --policy", "verify/policy.policyFile"},
 	{"file farm.json", "internal/farmdir.File"},
-	{"file up.json", "internal/farmdir/founding.Settings"},
+	{"file up.json", "internal/farmdir/newfarm.Settings"},
 }
 
 // renamed says where a type of encoded is today, if it has another name there. A type that

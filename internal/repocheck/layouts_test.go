@@ -38,14 +38,14 @@ var jsonLayouts = []versioned{
 	{"worker's provenance", "verify/attest", "statement", "gavel:build-type/"},
 	{"summary", "verify/attest", "summaryStatement", "gavel:cluster/"},
 	{"withheld command", "verify/attest", "withheldFile", "gavel.withheld/"},
-	{"leaf of an epoch", "verify/evidence", "Epoch", "gavel.epoch/"},
-	{"leaf of a build", "verify/evidence", "Build", "gavel.build/"},
-	{"leaf of a key", "verify/evidence", "Key", "gavel.key/"},
-	{"leaf of a withdrawal", "verify/evidence", "Withdrawal", "gavel.withdrawal/"},
-	{"leaf of a handover", "verify/evidence", "Handover", "gavel.handover/"},
-	{"leaf of a roster", "verify/evidence", "Roster", "gavel.roster/"},
-	{"status list", "verify/evidence", "Status", "gavel.status/"},
-	{"signed status list", "verify/evidence", "signedStatus", "gavel.status/"},
+	{"leaf of an epoch", "verify/logleaves", "Epoch", "gavel.epoch/"},
+	{"leaf of a build", "verify/logleaves", "Build", "gavel.build/"},
+	{"leaf of a key", "verify/logleaves", "Key", "gavel.key/"},
+	{"leaf of a withdrawal", "verify/logleaves", "Withdrawal", "gavel.withdrawal/"},
+	{"leaf of a handover", "verify/logleaves", "Handover", "gavel.handover/"},
+	{"leaf of a roster", "verify/logleaves", "Roster", "gavel.roster/"},
+	{"status list", "verify/logleaves", "Status", "gavel.status/"},
+	{"signed status list", "verify/logleaves", "signedStatus", "gavel.status/"},
 	{"statement of an action", "internal/proof/provenance", "statement", "gavel:action/"},
 	{"statement of a file", "internal/proof/provenance", "statement", "gavel:file/"},
 	{"statement of a release, external", "internal/proof/provenance", "releaseExternal", "gavel:release/"},
@@ -58,7 +58,7 @@ var jsonLayouts = []versioned{
 var protocolPackages = []string{
 	"raftfsm", "raftfsm/auction", "raftfsm/beacon", "raftfsm/build", "raftfsm/draw", "raftfsm/escrow",
 	"api", "api/action", "api/openid", "api/seal", "api/farmtls",
-	"internal/proof/cirun", "internal/protocol/sideoutputs", "verify/attest", "verify/evidence",
+	"internal/proof/cirun", "internal/protocol/sideoutputs", "verify/attest", "verify/logleaves",
 }
 
 // layout is the form of one record, hash or JSON document under one version.

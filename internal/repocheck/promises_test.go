@@ -13,7 +13,8 @@ import (
 var documented = []string{"gavel/api/client", "gavel/api/client/release", "gavel/api/refusal", "gavel/verify/dossier", "gavel/verify/audit"}
 
 // renamedPackages turns the names of internal packages in the releases' listings into today's.
-var renamedPackages = strings.NewReplacer("internal:dissent.", "internal:buildlog.", "internal:overview.", "internal:display.", "annex.Annex", "sideoutputs.Annex", "annex.Run", "sideoutputs.Run")
+var renamedPackages = strings.NewReplacer("internal:dissent.", "internal:buildlog.", "internal:overview.", "internal:display.", "annex.Annex", "sideoutputs.Annex", "annex.Run", "sideoutputs.Run",
+	"internal:gate.", "internal:resultcheck.", "record evidence.", "record logleaves.")
 
 // A program that uses the documented packages of the last release still compiles.
 func TestPromisedGoAPI(t *testing.T) {

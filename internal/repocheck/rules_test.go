@@ -17,17 +17,17 @@ type part struct {
 const testLayer = 8
 
 // offline are the checks that need no farm.
-var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "internal/project/jobfile", "internal/release/comparefolder"}
+var offline = []string{"verify", "internal/proof", "internal/bazel/resultcheck", "internal/project/jobfile", "internal/release/comparefolder"}
 
 // parts is the table of layers in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
 var parts = []part{
 	{testLayer, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
-	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel", "internal/farmdir/founding", "internal/node/supervisor"}},
+	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel", "internal/farmdir/newfarm", "internal/node/supervisor"}},
 	{6, []string{"coordinator"}},
 	{6, []string{"worker"}},
 	{5, []string{"internal/reapi", "internal/bazel/buildevents"}},
 	{5, []string{"internal/money"}},
-	{4, []string{"api/client", "internal/project", "internal/deps", "internal/release", "internal/published", "internal/logins", "internal/toolclass", "internal/farmdir"}},
+	{4, []string{"api/client", "internal/project", "internal/deps", "internal/release", "internal/published", "internal/logins", "internal/installedtools", "internal/farmdir"}},
 	{4, []string{"internal/node"}},
 	{4, []string{"internal/lab"}},
 	{3, []string{"api", "internal/protocol", "internal/display", "internal/bazel/explain"}},

@@ -10,7 +10,7 @@ import (
 )
 
 // gitHome is the one package that starts git, because a clone's configuration can make git run programs.
-const gitHome = "internal/base/checkout"
+const gitHome = "internal/base/gitcheckout"
 
 var (
 	startsProgram = regexp.MustCompile(`^(os/exec\.(Command|CommandContext|Cmd)|os\.StartProcess|syscall\.(Exec|ForkExec|StartProcess))$`)

@@ -45,7 +45,7 @@ sim-load: ## 500 workers, 50 accounts and 250 actions a second for ten simulated
 	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
 
 sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
-	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/money/books -v -run TestKillsAndReplays
+	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/money/payments -v -run TestKillsAndReplays
 
 lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
 	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"

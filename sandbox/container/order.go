@@ -2,8 +2,8 @@ package container
 
 import (
 	"gavel/sandbox"
-	"gavel/sandbox/clock"
 	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/faketime"
 )
 
 // Order returns the instructions with which PID 1 runs the command of s on the given CPUs. An empty list means all
@@ -15,7 +15,7 @@ func Order(s sandbox.Spec, cpus []uint32) pid1.Order {
 		Umask: v.Umask, CPUs: cpus, FixedAddresses: v.FixedAddresses, Apart: s.Apart(), OneUser: s.Profile.OneUser,
 	}
 	if c := v.Clock; c != nil {
-		o.Clock, o.Time = true, clock.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}
+		o.Clock, o.Time = true, faketime.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}
 	}
 	return o
 }
@@ -25,7 +25,7 @@ func Order(s sandbox.Spec, cpus []uint32) pid1.Order {
 func Pids(s sandbox.Spec) int64 {
 	pids := s.Limits.Pids + pid1.Threads
 	if s.Variation.Clock != nil {
-		pids += clock.Threads + clock.LauncherThreads
+		pids += faketime.Threads + faketime.LauncherThreads
 	}
 	return pids
 }

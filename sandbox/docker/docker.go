@@ -44,7 +44,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/rootfs"
-	"gavel/sandbox/seccomp/profile"
+	"gavel/sandbox/syscallfilter/profile"
 )
 
 // Config says which engine a Runner uses, and how.

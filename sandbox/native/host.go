@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/hostgo"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/sandbox"
 )
 
@@ -36,7 +36,7 @@ const maxEtcBytes = 64 << 20
 // gets a copy of the machine's.
 const resolvConf = "resolv.conf"
 
-// writeEtc makes the filtered /etc in dir. The directories in nodedir.EtcBound stay empty, because
+// writeEtc makes the filtered /etc in dir. The directories in protecteddirs.EtcBound stay empty, because
 // they are mounted later.
 func writeEtc(dir, machineEtc string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -47,7 +47,7 @@ func writeEtc(dir, machineEtc string) error {
 		return err
 	}
 	for _, e := range entries {
-		keep := slices.ContainsFunc(nodedir.EtcKept, func(pattern string) bool {
+		keep := slices.ContainsFunc(protecteddirs.EtcKept, func(pattern string) bool {
 			ok, _ := filepath.Match(pattern, e.Name()) // the patterns are constants and well-formed
 			return ok
 		})
@@ -103,7 +103,7 @@ func copyPublic(machineEtc, dir, name string) error {
 		case info.IsDir() && info.Mode()&0o005 != 0o005:
 			return fs.SkipDir
 		case info.IsDir():
-			if err := os.Mkdir(to, 0o755); err != nil || !slices.Contains(nodedir.EtcBound, rel) {
+			if err := os.Mkdir(to, 0o755); err != nil || !slices.Contains(protecteddirs.EtcBound, rel) {
 				return err
 			}
 			return fs.SkipDir

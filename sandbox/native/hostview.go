@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 )
 
 // HostView describes which parts of the machine are visible to commands in HostRoot.
@@ -23,10 +23,10 @@ type HostView struct {
 // HostView returns the parts of the machine that are visible to commands in HostRoot.
 func (r *Runner) HostView() (HostView, error) {
 	v := HostView{Goroot: r.goroot.outside}
-	for _, d := range nodedir.ToolDirs {
+	for _, d := range protecteddirs.ToolDirs {
 		v.Trees = append(v.Trees, "/"+d)
 	}
-	for _, d := range nodedir.EtcBound {
+	for _, d := range protecteddirs.EtcBound {
 		v.Trees = append(v.Trees, "/etc/"+d)
 	}
 	if r.goroot.inside == shownGoroot {

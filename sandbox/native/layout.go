@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/sandbox"
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 	"gavel/sandbox/native/box"
 )
 
@@ -65,7 +65,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, inputs inputSetup, scr
 		p.Limits = append(p.Limits, box.Limit(l))
 	}
 	if c := v.Clock; c != nil {
-		p.Clock, p.Time = true, clock.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}
+		p.Clock, p.Time = true, faketime.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}
 	} else if p.Rooted {
 		p.User = v.UID // with a clock, the first process traces the command, and so must be the same user
 	}
@@ -127,7 +127,7 @@ func tree(source, target string) box.Step {
 // hostRoot returns the steps that mount the machine's own programs and /etc.
 func (r *Runner) hostRoot(network bool) []box.Step {
 	var steps []box.Step
-	for _, d := range nodedir.ToolDirs {
+	for _, d := range protecteddirs.ToolDirs {
 		if target, err := os.Readlink("/" + d); err == nil {
 			steps = append(steps, box.Step{Op: box.Symlink, Source: target, Target: d})
 		} else if info, err := os.Stat("/" + d); err == nil && info.IsDir() {
@@ -135,7 +135,7 @@ func (r *Runner) hostRoot(network bool) []box.Step {
 		}
 	}
 	steps = append(steps, directory("etc"), tree(r.etcDir(), "etc"))
-	for _, d := range nodedir.EtcBound {
+	for _, d := range protecteddirs.EtcBound {
 		if info, err := os.Lstat(filepath.Join(r.etcDir(), d)); err == nil && info.IsDir() {
 			steps = append(steps, box.Step{Op: box.Bind, Source: "/etc/" + d, Target: "etc/" + d, Flags: readOnly})
 		}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 	"gavel/sandbox/native/box"
 )
 
@@ -94,7 +94,7 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inp
 	limits, own := s.Limits, int64(boxProcesses)
 	limits.MemoryBytes = limits.Memory() + inputs.memoryBytes()
 	if plan.Clock {
-		own += clock.Threads + clock.LauncherThreads
+		own += faketime.Threads + faketime.LauncherThreads
 	}
 	if plan.Kept {
 		own += box.KeptThreads

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/sandbox"
 	"gavel/sandbox/cpus"
 )
@@ -103,7 +103,7 @@ func middle(of []time.Duration) time.Duration {
 func bwrapArguments(tb testing.TB, r *Runner, inputs string) []string {
 	a := []string{"--unshare-user", "--unshare-ipc", "--unshare-pid", "--unshare-net", "--unshare-uts", "--unshare-cgroup",
 		"--uid", "65534", "--gid", "65534", "--hostname", "gavel", "--die-with-parent", "--new-session"}
-	for _, d := range nodedir.ToolDirs {
+	for _, d := range protecteddirs.ToolDirs {
 		if target, err := os.Readlink("/" + d); err == nil {
 			a = append(a, "--symlink", target, "/"+d)
 		} else if _, err := os.Stat("/" + d); err == nil {
@@ -111,7 +111,7 @@ func bwrapArguments(tb testing.TB, r *Runner, inputs string) []string {
 		}
 	}
 	a = append(a, "--ro-bind", r.etcDir(), "/etc", "--tmpfs", "/tmp", "--tmpfs", "/build", "--ro-bind", inputs, "/inputs", "--proc", "/proc")
-	for _, d := range nodedir.EtcBound {
+	for _, d := range protecteddirs.EtcBound {
 		if _, err := os.Stat(filepath.Join(r.etcDir(), d)); err == nil {
 			a = append(a, "--ro-bind", "/etc/"+d, "/etc/"+d)
 		}

@@ -17,8 +17,8 @@ import (
 	"gavel/sandbox/cpupriority"
 	"gavel/sandbox/native"
 	"gavel/sandbox/rootfs"
-	"gavel/sandbox/seccomp/profile"
 	"gavel/sandbox/selftest"
+	"gavel/sandbox/syscallfilter/profile"
 )
 
 // Config says which runtime a Runner uses, and how.

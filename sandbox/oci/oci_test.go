@@ -17,7 +17,7 @@ import (
 	"gavel/sandbox/container/pid1"
 	"gavel/sandbox/native"
 	"gavel/sandbox/oom"
-	"gavel/sandbox/seccomp/profile"
+	"gavel/sandbox/syscallfilter/profile"
 )
 
 // All runners must use the same range of users, so that they can share images and inputs.

@@ -14,8 +14,8 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/execpath"
-	"gavel/sandbox/seccomp"
 	"gavel/sandbox/signals"
+	"gavel/sandbox/syscallfilter"
 )
 
 // init keeps the launcher on its first thread. Only that thread has the parent death signal, and the command must inherit it.
@@ -96,7 +96,7 @@ func dropCapabilities() error {
 }
 
 func filter() error {
-	code := seccomp.ProcessProgram()
+	code := syscallfilter.ProcessProgram()
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
 	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&program))); errno != 0 {
 		return errno

@@ -178,9 +178,9 @@ go_behind_a_launcher() {
 
 # next_year MACHINE: its checks and its own rebuilds happen 400 days later. A farm would refuse a client with that clock.
 next_year() {
-	cp "$(dirname "$gavel")/nextyear" "$WORK/$1/srv/bin/" || fail "$0 needs nextyear beside GAVEL: make journeys builds it"
-	(($(on "$1" nextyear date +%Y) > $(date +%Y))) || fail "nextyear does not change the date"
-	in_shell "$1" 'gavel() { if [[ $1 =~ ^(verify|rebuild)$ && $* != *--farm* ]]; then nextyear gavel "$@"; else command gavel "$@"; fi; }'
+	cp "$(dirname "$gavel")/futureclock" "$WORK/$1/srv/bin/" || fail "$0 needs futureclock beside GAVEL: make journeys builds it"
+	(($(on "$1" futureclock date +%Y) > $(date +%Y))) || fail "futureclock does not change the date"
+	in_shell "$1" 'gavel() { if [[ $1 =~ ^(verify|rebuild)$ && $* != *--farm* ]]; then futureclock gavel "$@"; else command gavel "$@"; fi; }'
 }
 
 # coordinator_hosts: prints their names. On all addresses, gavel up advertises the machine's address.
@@ -335,7 +335,7 @@ read_page
 echo '127.0.0.1 localhost' >"$WORK/hosts"
 start_proxy
 for name in "${machines[@]}"; do [[ -z $name || ${uid[$name]:-} ]] || add_machine "$name"; done
-[[ -z ${BUCKET:-} ]] || { . "$(dirname "$0")/busybucket.sh" && start_bucket; }
+[[ -z ${BUCKET:-} ]] || { . "$(dirname "$0")/throttleds3.sh" && start_bucket; }
 for name in "${!uid[@]}"; do install_machine "$name"; done
 status=0
 for step in "${!commands[@]}"; do

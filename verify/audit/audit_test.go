@@ -10,7 +10,7 @@ import (
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -102,18 +102,18 @@ func TestAuditOfAThousandBuildsFindsNothing(t *testing.T) {
 		r.Withdrawn != 1 || r.Unpublished != 0 || r.Stopped != "" || len(r.Cosigners) != 3 {
 		t.Errorf("%+v", r)
 	}
-	for _, kind := range []func(l *evidence.Leaf) bool{
-		func(l *evidence.Leaf) bool { return l.Epoch != nil },
-		func(l *evidence.Leaf) bool { return l.Build != nil },
-		func(l *evidence.Leaf) bool { return l.Key != nil && l.Key.Role == raftfsm.RoleCluster },
-		func(l *evidence.Leaf) bool { return l.Key != nil && l.Key.Revoked },
-		func(l *evidence.Leaf) bool { return l.Withdrawal != nil },
-		func(l *evidence.Leaf) bool { return l.Record != nil && bytes.Equal(l.Record.PKIX, w.ClusterKey.PKIX) },
-		func(l *evidence.Leaf) bool {
+	for _, kind := range []func(l *logleaves.Leaf) bool{
+		func(l *logleaves.Leaf) bool { return l.Epoch != nil },
+		func(l *logleaves.Leaf) bool { return l.Build != nil },
+		func(l *logleaves.Leaf) bool { return l.Key != nil && l.Key.Role == raftfsm.RoleCluster },
+		func(l *logleaves.Leaf) bool { return l.Key != nil && l.Key.Revoked },
+		func(l *logleaves.Leaf) bool { return l.Withdrawal != nil },
+		func(l *logleaves.Leaf) bool { return l.Record != nil && bytes.Equal(l.Record.PKIX, w.ClusterKey.PKIX) },
+		func(l *logleaves.Leaf) bool {
 			return l.Record != nil && bytes.Equal(l.Record.PKIX, w.Genesis.ClusterKey)
 		},
 	} {
-		if !slices.ContainsFunc(s.Leaves, func(raw []byte) bool { return kind(must(evidence.Read(raw))) }) {
+		if !slices.ContainsFunc(s.Leaves, func(raw []byte) bool { return kind(must(logleaves.Read(raw))) }) {
 			t.Error("the log lacks a kind of leaf")
 		}
 	}

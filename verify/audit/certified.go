@@ -14,8 +14,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -63,7 +63,7 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	for _, c := range builds {
 		if c.raw == nil { // not replayed, because the build settled before the audited month; ReadTranscript verifies the file below
 			var err error
-			if c.raw, err = a.read(ctx, evidence.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
+			if c.raw, err = a.read(ctx, logleaves.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
 				return fmt.Errorf("%w: reading the transcript of %s: %w", ErrUnusable, c.name, err)
 			}
 		}
@@ -78,11 +78,11 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 		if errs[i] != nil {
 			return fmt.Errorf("%w: reading the replayed transcript of build %x: %w", ErrUnusable, c.item.Build, errs[i])
 		}
-		need(&c.files.transcript, evidence.TranscriptPath(c.item.Transcript))
-		if content, _, ok := evidence.DeliveredManifest(&c.transcript.Build); ok {
+		need(&c.files.transcript, logleaves.TranscriptPath(c.item.Transcript))
+		if content, _, ok := logleaves.DeliveredManifest(&c.transcript.Build); ok {
 			c.content = &content
-			need(&c.files.manifest, evidence.ManifestPath(content))
-			need(&c.files.summary, evidence.SummaryPath(c.item.Build))
+			need(&c.files.manifest, logleaves.ManifestPath(content))
+			need(&c.files.summary, logleaves.SummaryPath(c.item.Build))
 		}
 	}
 	if src, ok := a.src.(*tlog.Batching); ok {
@@ -161,12 +161,12 @@ func (c *certifiedBuild) reportFileFaults(at uint64) {
 }
 
 func (c *certifiedBuild) checkSummary() {
-	of, err := evidence.NewCertified(c.item, c.transcript, c.manifest)
+	of, err := logleaves.NewCertified(c.item, c.transcript, c.manifest)
 	if err != nil {
-		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
+		c.fault(logleaves.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
-	of.Ends = c.summary.Ends // safe to copy, because package evidence checks Ends against the digest in the manifest
+	of.Ends = c.summary.Ends // safe to copy, because package logleaves checks Ends against the digest in the manifest
 	logged := c.loggedAttempts()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d (one for each provenance)", len(logged)), fmt.Sprint(got))
@@ -176,7 +176,7 @@ func (c *certifiedBuild) checkSummary() {
 	// reasons why statements were left out. So copy both parts from the summary.
 	want, err := of.Summary(c.summary.Inputs, c.summary.LeftOut).Statement()
 	if err != nil {
-		c.fault(evidence.SummaryPath(c.item.Build), "a build from which a valid verification summary can be derived", err.Error())
+		c.fault(logleaves.SummaryPath(c.item.Build), "a build from which a valid verification summary can be derived", err.Error())
 		return
 	}
 	if !bytes.Equal(want, c.statement) {
@@ -207,11 +207,11 @@ func (c *certifiedBuild) checkLeftOut(logged int) {
 		next++
 		want := ""
 		if party, ok := c.transcript.Party(l.Worker); !ok || len(party.Key) == 0 {
-			want = evidence.WhyNoAccount
+			want = logleaves.WhyNoAccount
 		} else if len(attempt.Opening.Signature) == 0 {
-			want = evidence.WhyUnsigned
+			want = logleaves.WhyUnsigned
 		}
-		signedBadly := l.Why == evidence.WhyForged || l.Why == evidence.WhyUnstated
+		signedBadly := l.Why == logleaves.WhyForged || l.Why == logleaves.WhyUnstated
 		if want != "" && l.Why != want || want == "" && !signedBadly {
 			c.fault("predicate.gavel_left_out why", want, l.Why)
 		}

@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -45,7 +45,7 @@ func TestLaterRulesAreAnError(t *testing.T) {
 			envelope.Rules, envelope.Founders, envelope.Operators = 0, []raftfsm.Founder{{Key: later, Name: "any words"}}, nil
 			envelope.Pools = []build.Pool{{Name: "envelope", Lane: build.LaneHouse, Domain: build.DomainMachine}}
 			check(x.t, envelope.Sign(x.World.Admin.Sign))
-			x.Files[evidence.GenesisPath] = wire.Encode(&envelope)
+			x.Files[logleaves.GenesisPath] = wire.Encode(&envelope)
 		},
 		"after a switch": func(x *attack) {
 			i, j := x.command(build.TypeSubmit, new(build.Submit), nil)

@@ -12,18 +12,18 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // epochEntries reads an epoch's entries. The result `there` is false if the entries are not published (yet). The argument
 // `at` is the index of the epoch's leaf. If the epoch's file is invalid, epochEntries reports one violation at that leaf and
 // returns nil entries.
-func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries evidence.EpochEntries, there bool, err error) {
+func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries logleaves.EpochEntries, there bool, err error) {
 	if a.lastRead.number == number {
 		return a.lastRead.entries, a.lastRead.there, nil
 	}
-	path := evidence.EpochPath(number)
-	raw, err := a.read(ctx, path, evidence.MaxEpochBytes)
+	path := logleaves.EpochPath(number)
+	raw, err := a.read(ctx, path, logleaves.MaxEpochBytes)
 	want, got, none := missingFileDeviation(err)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -72,13 +72,13 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		}
 		ends := slices.ContainsFunc(left, func(x raftfsm.Item) bool { return x.Epoch != nil })
 		if last := i == len(entries)-1; ends != last {
-			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("the epoch to end exactly at its last entry (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
+			a.report.deviate(at, logleaves.EpochPath(number)+" entries", fmt.Sprintf("the epoch to end exactly at its last entry (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
 			a.stop("at entry %d of epoch %d", entries[i].Index, number)
 			return items, nil
 		}
 	}
 	if len(entries) == 0 {
-		a.report.deviate(at, evidence.EpochPath(number)+" entries", "at least one entry", "none")
+		a.report.deviate(at, logleaves.EpochPath(number)+" entries", "at least one entry", "none")
 		a.stop("at epoch %d", number)
 		return nil, nil
 	}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/internal/base/newfolder"
+	"gavel/internal/base/atomicdir"
 	"gavel/verify/tlog"
 )
 
@@ -20,7 +20,7 @@ var ErrTarget = errors.New("cannot export to this directory")
 // those files. The directory must be empty or not exist. A log with violations is copied too, as proof of
 // the violations. If the audit or a write fails, dir is left as it was.
 func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
-	newfolder.Tidy(dir)
+	atomicdir.Tidy(dir)
 	switch entries, err := os.ReadDir(dir); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
@@ -29,7 +29,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	}
 	var report *Report
 	var unfilled error
-	err := newfolder.Write(dir, func(stage string) error {
+	err := atomicdir.Write(dir, func(stage string) error {
 		report, unfilled = exportInto(ctx, src, stage, o)
 		return unfilled
 	})

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/plural"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -88,26 +88,26 @@ func missingFileDeviation(err error) (want, got string, ok bool) {
 func (a *auditor) checkTrustedRoot() {
 	raw := a.trustedRoot
 	if want, got, ok := missingFileDeviation(a.noRoot); ok {
-		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, want, got)
+		a.report.deviateOutsideLeaves(logleaves.TrustedRootPath, want, got)
 		return
 	}
-	want, err := evidence.TrustedRoot(a.genesis, a.logged())
+	want, err := logleaves.TrustedRoot(a.genesis, a.logged())
 	if err != nil {
-		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the cluster's keys from the genesis and the log", err.Error())
+		a.report.deviateOutsideLeaves(logleaves.TrustedRootPath, "the cluster's keys from the genesis and the log", err.Error())
 		return
 	}
 	switch {
 	case equal(raw, want):
 	case !json.Valid(raw):
-		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the JSON derived from the genesis and the log", "invalid JSON")
+		a.report.deviateOutsideLeaves(logleaves.TrustedRootPath, "the JSON derived from the genesis and the log", "invalid JSON")
 	default:
 		named := false
 		diffJSON(want, raw, func(field, want, got string) {
 			named = true
-			a.report.deviateOutsideLeaves(evidence.TrustedRootPath+" "+field, want, got)
+			a.report.deviateOutsideLeaves(logleaves.TrustedRootPath+" "+field, want, got)
 		})
 		if !named {
-			a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "canonical JSON", "JSON that is not canonical")
+			a.report.deviateOutsideLeaves(logleaves.TrustedRootPath, "canonical JSON", "JSON that is not canonical")
 		}
 	}
 }

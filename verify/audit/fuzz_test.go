@@ -14,7 +14,7 @@ import (
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -99,11 +99,11 @@ func FuzzServedFile(f *testing.F) {
 
 // FuzzEpochEntries checks that an epoch's entries have only one encoding.
 func FuzzEpochEntries(f *testing.F) {
-	entries := evidence.EpochEntries(small().Entries[len(small().Entries)-3:])
+	entries := logleaves.EpochEntries(small().Entries[len(small().Entries)-3:])
 	f.Add(wire.Encode(&entries))
 	f.Add([]byte{0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		var entries evidence.EpochEntries
+		var entries logleaves.EpochEntries
 		if err := wire.Decode(raw, &entries); err == nil && string(wire.Encode(&entries)) != string(raw) {
 			t.Fatal("two encodings of the same entries")
 		}

@@ -18,7 +18,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -93,7 +93,7 @@ func TestAuditResumedAtAnyPointEqualsAWholeOne(t *testing.T) {
 			t.Fatalf("%d items, resumed:\n%s\nwhole:\n%s", n, got, want)
 		}
 		for epoch := range last.Epochs {
-			if path := evidence.EpochPath(epoch + 1); slices.Contains(src.paths, path) {
+			if path := logleaves.EpochPath(epoch + 1); slices.Contains(src.paths, path) {
 				t.Errorf("%d items: %s was read again", n, path)
 			}
 		}
@@ -181,7 +181,7 @@ func TestStateOfOtherTermsGivesAWholeAudit(t *testing.T) {
 func TestFindingAmongTheSkippedLeavesIsNotForgotten(t *testing.T) {
 	k := &kept{}
 	must(Run(t.Context(), &overlay{files: begun()}, Options{Resume: k}))
-	bad := &overlay{begun(), evidence.EpochPath(1), []byte("lost")}
+	bad := &overlay{begun(), logleaves.EpochPath(1), []byte("lost")}
 	for _, o := range []Options{{Resume: k, Recoveries: []raftfsm.ID{{1}}}, {Resume: k}} {
 		if r := must(Run(t.Context(), bad, o)); !deviates(r, bad.path) {
 			t.Error(r)

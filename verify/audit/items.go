@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // A slot describes one leaf that the log must have, according to the replay.
@@ -26,7 +26,7 @@ type slot struct {
 // keyOf returns a lookup key for matching a leaf with its slot. The key is a hash of only the identifying
 // fields, such as an epoch number, a build id, an account or a signature. So a leaf still matches its slot if
 // other fields were changed.
-func keyOf(l *evidence.Leaf) [32]byte {
+func keyOf(l *logleaves.Leaf) [32]byte {
 	switch {
 	case l.Epoch != nil:
 		return wire.NewHasher("audit-epoch").U64(l.Epoch.Number).Sum()
@@ -53,7 +53,7 @@ func recordKey(sig, pkix []byte) [32]byte {
 func (a *auditor) describe(x *leaf) string {
 	switch {
 	case x.of == nil:
-		return fmt.Sprint(x.err) // it wraps evidence.ErrLeaf
+		return fmt.Sprint(x.err) // it wraps logleaves.ErrLeaf
 	case x.of.Epoch != nil:
 		return fmt.Sprintf("epoch %d", x.of.Epoch.Number)
 	case x.of.Build != nil:
@@ -84,19 +84,19 @@ func (a *auditor) keyName(pkix []byte) string {
 func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 	switch {
 	case item.Epoch != nil:
-		want, err := evidence.EpochLeaf(item.Epoch)
+		want, err := logleaves.EpochLeaf(item.Epoch)
 		return []slot{a.exactSlot(fmt.Sprintf("epoch %d", item.Epoch.Number), want, nil)}, err
 	case item.Key != nil:
-		want, err := evidence.KeyLeaf(item.Key)
+		want, err := logleaves.KeyLeaf(item.Key)
 		return []slot{a.exactSlot(fmt.Sprintf("the key of %x", item.Key.Account[:8]), want, nil)}, err
 	case item.Withdrawal != nil:
-		want, err := evidence.WithdrawalLeaf(item.Withdrawal)
+		want, err := logleaves.WithdrawalLeaf(item.Withdrawal)
 		return []slot{a.exactSlot(fmt.Sprintf("the withdrawal of build %x", item.Withdrawal.Build[:8]), want, nil)}, err
 	case item.Roster != nil:
-		want, err := evidence.RosterLeaf(item.Roster)
+		want, err := logleaves.RosterLeaf(item.Roster)
 		return []slot{a.exactSlot(fmt.Sprintf("roster %d of the coordinators", item.Roster.Roster.Version), want, nil)}, err
 	case item.Handover != nil:
-		want, err := evidence.HandoverLeaf(item.Handover)
+		want, err := logleaves.HandoverLeaf(item.Handover)
 		return []slot{a.exactSlot(fmt.Sprintf("handover %d of the group key", item.Handover.Round), want, nil)}, err
 	}
 	return nil, fmt.Errorf("%w: the state machine produced an item of an unknown kind", ErrUnusable)
@@ -104,9 +104,9 @@ func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 
 // exactSlot returns a slot whose leaf must equal `want` byte for byte.
 func (a *auditor) exactSlot(what string, want []byte, beside func(at uint64)) slot {
-	of, err := evidence.Read(want)
+	of, err := logleaves.Read(want)
 	if err != nil {
-		of = &evidence.Leaf{} // cannot happen: the leaf was just derived
+		of = &logleaves.Leaf{} // cannot happen: the leaf was just derived
 	}
 	return slot{what: what, key: keyOf(of), beside: beside, check: func(x *leaf) {
 		if bytes.Equal(x.raw, want) {
@@ -122,7 +122,7 @@ func (c *certifiedBuild) expectedSlots() ([]slot, error) {
 	a, item, t := c.a, c.item, c.transcript
 	c.check()
 	if c.content == nil || c.summary == nil && c.cannotBeSummarised() {
-		want, err := evidence.BuildLeaf(item, t.Build.Verdict)
+		want, err := logleaves.BuildLeaf(item, t.Build.Verdict)
 		return []slot{a.exactSlot(c.name+" without a result", want, c.reportFileFaults)}, err
 	}
 	var out []slot
@@ -153,7 +153,7 @@ func (c *certifiedBuild) cannotBeSummarised() bool {
 	if c.manifest == nil {
 		return false
 	}
-	of, err := evidence.NewCertified(c.item, c.transcript, c.manifest)
+	of, err := logleaves.NewCertified(c.item, c.transcript, c.manifest)
 	if err != nil {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -33,10 +33,10 @@ func TestKeysAndChallengesAreAudited(t *testing.T) {
 	if r := audited(t, s, Options{}); !r.Clean() {
 		t.Fatalf("%+v", r)
 	}
-	kinds := map[string]func(l *evidence.Leaf) bool{
-		"key":        func(l *evidence.Leaf) bool { return l.Key != nil },
-		"handover":   func(l *evidence.Leaf) bool { return l.Handover != nil },
-		"withdrawal": func(l *evidence.Leaf) bool { return l.Withdrawal != nil },
+	kinds := map[string]func(l *logleaves.Leaf) bool{
+		"key":        func(l *logleaves.Leaf) bool { return l.Key != nil },
+		"handover":   func(l *logleaves.Leaf) bool { return l.Handover != nil },
+		"withdrawal": func(l *logleaves.Leaf) bool { return l.Withdrawal != nil },
 	}
 	changes := map[string]struct {
 		says string
@@ -123,12 +123,12 @@ func TestTrustedRootIsHeldToTheLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			x := &attack{Served: rotated().Copy(), t: t}
 			of := new(root)
-			check(t, json.Unmarshal(x.Files[evidence.TrustedRootPath], of))
+			check(t, json.Unmarshal(x.Files[logleaves.TrustedRootPath], of))
 			c.do(of)
-			x.Files[evidence.TrustedRootPath] = must(json.Marshal(of))
+			x.Files[logleaves.TrustedRootPath] = must(json.Marshal(of))
 			r := x.run()
 			named := slices.ContainsFunc(r.Deviations, func(d Deviation) bool {
-				return d.Leaf == nil && d.Field == evidence.TrustedRootPath+" "+c.says
+				return d.Leaf == nil && d.Field == logleaves.TrustedRootPath+" "+c.says
 			})
 			if named != (c.says != "") || !named && !r.Clean() {
 				t.Errorf("want %q among %+v", c.says, r.Deviations)
@@ -146,7 +146,7 @@ func TestWhatTheFormerKeySignedStillCounts(t *testing.T) {
 	longtest.Slow(t)
 	s := rotated()
 	changed := slices.IndexFunc(s.Leaves, func(raw []byte) bool {
-		l := must(evidence.Read(raw))
+		l := must(logleaves.Read(raw))
 		return l.Key != nil && l.Key.Role == raftfsm.RoleCluster
 	})
 	if changed < 0 {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -14,7 +14,7 @@ import (
 type leaf struct {
 	index uint64
 	raw   []byte // nil if the leaf could not be read; tlog.Walk reports that failure
-	of    *evidence.Leaf
+	of    *logleaves.Leaf
 	err   error
 	// forged is true if the leaf records an attestation whose ECDSA signature does not match the recorded digest.
 	forged bool
@@ -84,7 +84,7 @@ func (r *leafReader) fill(ctx context.Context) error {
 	}
 	inParallel(len(leaves), func(i int) {
 		if x := &leaves[i]; x.raw != nil {
-			x.of, x.err = evidence.Read(x.raw)
+			x.of, x.err = logleaves.Read(x.raw)
 			x.forged = x.of != nil && x.of.Record != nil && !signatureMayBeValid(x.of.Record)
 		}
 	})

@@ -9,18 +9,18 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
 // membership returns the history of the coordinator rosters, according to the leaves read so far. If a roster
 // is invalid, membership returns an error and the history before that roster.
-func (a *auditor) membership() (evidence.Membership, error) {
+func (a *auditor) membership() (logleaves.Membership, error) {
 	return a.founders().After(a.logged())
 }
 
-func (a *auditor) founders() evidence.Membership {
-	return evidence.Founders(a.genesis).Accepting(a.o.Recoveries...)
+func (a *auditor) founders() logleaves.Membership {
+	return logleaves.Founders(a.genesis).Accepting(a.o.Recoveries...)
 }
 
 // trustAt returns the required signers for a checkpoint of the given size.

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -72,8 +72,8 @@ func TestMembersChange(t *testing.T) {
 	})
 	t.Run("a forged roster is found without its entries", func(t *testing.T) {
 		c := must(s.Forge(founder))
-		for n := uint64(2); c.Files[evidence.EpochPath(n)] != nil; n++ {
-			delete(c.Files, evidence.EpochPath(n))
+		for n := uint64(2); c.Files[logleaves.EpochPath(n)] != nil; n++ {
+			delete(c.Files, logleaves.EpochPath(n))
 		}
 		if r := audited(t, c, Options{}); len(r.Cosigners) > 0 || !strings.Contains(fmt.Sprint(r.Deviations), "roster 4 in leaf") {
 			t.Error(r)
@@ -85,7 +85,7 @@ func TestMembersChange(t *testing.T) {
 			if e == nil {
 				continue
 			}
-			check(t, os.Remove(filepath.Join(dir, evidence.EpochPath(e.Number))))
+			check(t, os.Remove(filepath.Join(dir, logleaves.EpochPath(e.Number))))
 			if s.Items[i-1].Epoch != nil {
 				continue // it left no leaf but its own
 			}

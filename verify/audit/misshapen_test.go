@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/longtest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -46,10 +46,10 @@ func TestWhatCannotBeTheFileIsNamed(t *testing.T) {
 		got  string
 	}
 	for _, c := range longtest.Some(t, 3, []misshapen{
-		{evidence.EpochPath(2), huge, "more than"}, {evidence.EpochPath(2), fifo, "a pipe"},
-		{evidence.EpochPath(last), place, "a directory"}, {evidence.EpochPath(last), out, "a link"},
-		{evidence.StatusPath, place, "a directory"}, {evidence.StatusPath, nowhere, "a link"},
-		{evidence.TrustedRootPath, fifo, "a pipe"},
+		{logleaves.EpochPath(2), huge, "more than"}, {logleaves.EpochPath(2), fifo, "a pipe"},
+		{logleaves.EpochPath(last), place, "a directory"}, {logleaves.EpochPath(last), out, "a link"},
+		{logleaves.StatusPath, place, "a directory"}, {logleaves.StatusPath, nowhere, "a link"},
+		{logleaves.TrustedRootPath, fifo, "a pipe"},
 		{first("transcript/"), place, "a directory"}, {first("manifest/"), out, "a link"}, {first("vsa/"), huge, "more than"},
 		{first("tile/0/"), huge, "more than"}, {first("tile/entries/"), fifo, "a pipe"},
 	}) {
@@ -67,7 +67,7 @@ func TestWhatCannotBeTheFileIsNamed(t *testing.T) {
 		}
 		check(t, errors.Join(os.Remove(name), os.WriteFile(name, good, 0o644)))
 	}
-	check(t, huge(filepath.Join(dir, evidence.StatusPath)))
+	check(t, huge(filepath.Join(dir, logleaves.StatusPath)))
 	server := httptest.NewServer(tlog.Handler(dir))
 	defer server.Close()
 	request := Request{URL: server.URL, Fresh: true, Out: io.Discard}

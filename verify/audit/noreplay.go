@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -72,8 +72,8 @@ func (a *auditor) checkEpochWithoutReplay(ctx context.Context, x *leaf) error {
 	if entries == nil || e.Number == a.epochs+1 && a.report.Stopped != "" {
 		return nil // the violation in this epoch was already reported
 	}
-	if err := evidence.CheckEntries(entries, e.First, e.Last, e.Entries, raftfsm.ID(e.Before), raftfsm.ID(e.Chain)); err != nil {
-		a.report.deviate(x.index, evidence.EpochPath(e.Number), "the entries that the leaf describes", err.Error())
+	if err := logleaves.CheckEntries(entries, e.First, e.Last, e.Entries, raftfsm.ID(e.Before), raftfsm.ID(e.Chain)); err != nil {
+		a.report.deviate(x.index, logleaves.EpochPath(e.Number), "the entries that the leaf describes", err.Error())
 		return nil
 	}
 	for i := range entries {
@@ -96,7 +96,7 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
 	}
-	_, err := a.src.Read(ctx, evidence.EpochPath(a.withheld[0].number), evidence.MaxEpochBytes)
+	_, err := a.src.Read(ctx, logleaves.EpochPath(a.withheld[0].number), logleaves.MaxEpochBytes)
 	return err == nil
 }
 
@@ -104,7 +104,7 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 // publishes epochs in order, so the earlier files should exist.
 func (a *auditor) reportWithheldEpochs() {
 	for _, w := range a.withheld {
-		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries (later epochs are already published)", "no such file")
+		a.report.deviate(w.at, logleaves.EpochPath(w.number), "a file with the epoch's entries (later epochs are already published)", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
 		a.ledgerSpoiled = true
 	}
@@ -114,7 +114,7 @@ func (a *auditor) reportWithheldEpochs() {
 // checkBuildWithoutReplay checks the transcript and the certificate of a build that has no result.
 func (a *auditor) checkBuildWithoutReplay(ctx context.Context, x *leaf) error {
 	b := x.of.Build
-	path := evidence.TranscriptPath(raftfsm.ID(b.Transcript))
+	path := logleaves.TranscriptPath(raftfsm.ID(b.Transcript))
 	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
 	if want, got, ok := missingFileDeviation(err); ok {
 		a.report.deviate(x.index, path, want, got)
@@ -236,7 +236,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 		raw, _ := hex.DecodeString(string(b.Certificate.Signature)) // a signature of another length will not verify
 		copy(item.Certificate.Signature[:], raw)
 	} else {
-		raw, err := a.read(ctx, evidence.SummaryPath(w.Build), tlog.MaxFileBytes)
+		raw, err := a.read(ctx, logleaves.SummaryPath(w.Build), tlog.MaxFileBytes)
 		if _, _, ok := missingFileDeviation(err); ok {
 			return item, nil // certifiedBuild.check reports the missing file later
 		}

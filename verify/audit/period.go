@@ -10,7 +10,7 @@ import (
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -23,7 +23,7 @@ type Period struct {
 	States tlog.Source
 	// Begin is called before Options.Observe, with the starting state and its epoch, or with two nils for the genesis.
 	// It may be called several times. Each call means that the audit starts again from that point.
-	Begin func(*raftfsm.State, *evidence.Epoch)
+	Begin func(*raftfsm.State, *logleaves.Epoch)
 }
 
 // Start says where the replay of a Period began.
@@ -143,7 +143,7 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 }
 
 // replayFromSnapshot returns a replay that starts from a snapshot. It fails unless the snapshot has the hashes that epoch e's leaf records.
-func replayFromSnapshot(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
+func replayFromSnapshot(g *raftfsm.Genesis, snapshot []byte, e *logleaves.Epoch) (r *raftfsm.Replay, err error) {
 	defer func() {
 		if p := recover(); p != nil { // a forged snapshot may make the state machine panic
 			err = fmt.Errorf("it is not a valid state: %v", p)

@@ -11,7 +11,7 @@ import (
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -43,17 +43,17 @@ func TestAPeriodBeginsAndEndsAtAnyEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	var states []monthstate.State
-	var leaves []*evidence.Epoch
+	var leaves []*logleaves.Epoch
 	for _, e := range w.Entries {
 		for _, item := range r.ApplyChecked(e.Index, e.Data).Items {
 			if x := item.Epoch; x != nil {
 				states = append(states, monthstate.State{Header: monthstate.Header{Epoch: x.Number, WallMillis: x.WallMillis}, Snapshot: r.Snapshot()})
-				leaves = append(leaves, &evidence.Epoch{Last: x.Last, Chain: evidence.Hex(x.Chain), State: evidence.Hex(x.State)})
+				leaves = append(leaves, &logleaves.Epoch{Last: x.Last, Chain: logleaves.Hex(x.Chain), State: logleaves.Hex(x.State)})
 			}
 		}
 	}
 	audit := func(month time.Time, saved *oneState) *Report {
-		report, err := Run(t.Context(), tlog.DirSource(dir), Options{Cluster: &w.Cluster, Period: &Period{month, saved, func(*raftfsm.State, *evidence.Epoch) {}}})
+		report, err := Run(t.Context(), tlog.DirSource(dir), Options{Cluster: &w.Cluster, Period: &Period{month, saved, func(*raftfsm.State, *logleaves.Epoch) {}}})
 		if err != nil {
 			t.Fatal(err)
 		}

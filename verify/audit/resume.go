@@ -13,7 +13,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -198,7 +198,7 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 		Keys: a.clusterKeys, Events: a.events, Files: maps.Clone(a.digests), Ledger: *a.ledger, Snapshot: a.replay.Snapshot(),
 	}
 	r.Ledger.balances, r.Ledger.pending = maps.Clone(a.ledger.balances), maps.Clone(a.ledger.pending)
-	for _, path := range []string{evidence.GenesisPath, evidence.StatusPath, evidence.TrustedRootPath} {
+	for _, path := range []string{logleaves.GenesisPath, logleaves.StatusPath, logleaves.TrustedRootPath} {
 		delete(r.Files, path)
 	}
 	for i, n := range a.report.counts()[1:] {
@@ -216,13 +216,13 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 // `leaves`. The status list is still unverified here. The audit checks it against the log at the end.
 func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
-	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
+	if s, err := logleaves.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
 		for _, e := range s.Events[len(a.events):] {
 			if e.Leaf >= leaves {
 				break
 			}
 			seen.Events = append(seen.Events, event{e.Leaf, e.Entry})
-			if x, err := evidence.Read(e.Entry); err == nil && x.Key != nil {
+			if x, err := logleaves.Read(e.Entry); err == nil && x.Key != nil {
 				last := seen.Keys[len(seen.Keys)-1]
 				if key, err := x.ClusterKeyAfter(last); err == nil && !equal(key, last) {
 					seen.Keys = append(seen.Keys, key)

@@ -13,7 +13,7 @@ import (
 
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/longtest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -45,7 +45,7 @@ func TestResumedAuditHasTheSameReport(t *testing.T) {
 	good, bad := t.TempDir(), t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(good))
-	delete(s.Files, evidence.EpochPath(4))
+	delete(s.Files, logleaves.EpochPath(4))
 	check(t, s.Write(bad))
 	for _, dir := range []string{good, bad} {
 		for _, all := range longtest.Some(t, 1, []bool{true, false}) {
@@ -108,7 +108,7 @@ func TestLaterAuditFindsAnEarlierChange(t *testing.T) {
 	if r := auditDir(t, dir, o); !r.Clean() || r.Resumed == 0 || r.Leaves != uint64(len(s.Leaves)) {
 		t.Errorf("the second audit resumed after %d leaves and counts %d", r.Resumed, r.Leaves)
 	}
-	for _, path := range []string{evidence.EpochPath(1), tlog.Paths(uint64(len(s.Leaves)))[0], "checkpoint", evidence.GenesisPath} {
+	for _, path := range []string{logleaves.EpochPath(1), tlog.Paths(uint64(len(s.Leaves)))[0], "checkpoint", logleaves.GenesisPath} {
 		name := filepath.Join(dir, path)
 		raw := must(os.ReadFile(name))
 		raw[len(raw)/3] ^= 1
@@ -135,7 +135,7 @@ func TestBadEndKeepsNoState(t *testing.T) {
 		check(t, os.WriteFile(name, append(bytes.Clone(good), '!'), 0o644))
 		return func() { check(t, os.WriteFile(name, good, 0o644)) }
 	}
-	for _, path := range []string{evidence.TrustedRootPath, evidence.StatusPath} {
+	for _, path := range []string{logleaves.TrustedRootPath, logleaves.StatusPath} {
 		mend := spoil(path)
 		if r := auditDir(t, dir, o); r.Clean() {
 			t.Errorf("%s was changed, and nothing deviates", path)
@@ -148,7 +148,7 @@ func TestBadEndKeepsNoState(t *testing.T) {
 	if r := auditDir(t, dir, o); !r.Clean() {
 		t.Fatalf("%+v", r)
 	}
-	for _, path := range []string{evidence.TrustedRootPath, evidence.StatusPath} {
+	for _, path := range []string{logleaves.TrustedRootPath, logleaves.StatusPath} {
 		mend := spoil(path)
 		if r := auditDir(t, dir, o); r.Clean() {
 			t.Errorf("%s was changed, and nothing deviates", path)
@@ -218,8 +218,8 @@ func TestTailThatIsNotPublished(t *testing.T) {
 			last = e.Number
 		}
 	}
-	delete(s.Files, evidence.EpochPath(last))
-	delete(s.Files, evidence.EpochPath(last-1))
+	delete(s.Files, logleaves.EpochPath(last))
+	delete(s.Files, logleaves.EpochPath(last-1))
 	dir := t.TempDir()
 	check(t, s.Write(dir))
 	o := Options{List: func() ([]string, error) { return ListDir(dir) }}
@@ -229,7 +229,7 @@ func TestTailThatIsNotPublished(t *testing.T) {
 	// The log may also end before an epoch's leaf.
 	s = small().Copy()
 	for i := len(s.Leaves) - 1; ; i-- {
-		if must(evidence.Read(s.Leaves[i])).Epoch == nil {
+		if must(logleaves.Read(s.Leaves[i])).Epoch == nil {
 			s.Leaves = s.Leaves[:i+1]
 			break
 		}
@@ -257,7 +257,7 @@ func TestADamagedCopyIsNoOtherLog(t *testing.T) {
 	check(t, os.WriteFile(bundle, raw, 0o644))
 	r := must(request.Audit(t.Context()))
 	text := r.String()
-	if r.Clean() || strings.Contains(text, "does not continue") || !strings.Contains(text, "were not compared") || strings.Count(text, evidence.ErrLeaf.Error()) != 1 {
+	if r.Clean() || strings.Contains(text, "does not continue") || !strings.Contains(text, "were not compared") || strings.Count(text, logleaves.ErrLeaf.Error()) != 1 {
 		t.Error(text)
 	}
 }

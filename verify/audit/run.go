@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -87,7 +87,7 @@ type auditor struct {
 	lastChain raftfsm.ID
 	lastRead  struct {
 		number  uint64
-		entries evidence.EpochEntries
+		entries logleaves.EpochEntries
 		there   bool
 	}
 	withheld      []withheldEpoch
@@ -159,25 +159,25 @@ func (a *auditor) audit(ctx context.Context) error {
 
 // readGenesisAndCheckpoints reads the genesis and the checkpoints. ok is false if the genesis is invalid or is not the trusted one.
 func (a *auditor) readGenesisAndCheckpoints(ctx context.Context) (ok bool, err error) {
-	raw, err := a.read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
+	raw, err := a.read(ctx, logleaves.GenesisPath, raftfsm.MaxGenesisBytes)
 	if err != nil {
 		return false, fmt.Errorf("%w: reading its genesis: %w", ErrUnusable, err)
 	}
 	g := new(raftfsm.Genesis)
 	if err := wire.Decode(raw, g); err != nil {
-		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a canonical genesis", err.Error())
+		a.report.deviateOutsideLeaves(logleaves.GenesisPath, "a canonical genesis", err.Error())
 		return false, nil
 	}
 	a.genesis, a.cluster = g, g.Digest()
 	a.report.Cluster, a.report.Simulated = hexOf(a.cluster), g.Simulated
 	if a.o.Cluster != nil && *a.o.Cluster != a.cluster {
-		a.report.deviateOutsideLeaves(evidence.GenesisPath+" digest", hexOf(*a.o.Cluster), hexOf(a.cluster))
+		a.report.deviateOutsideLeaves(logleaves.GenesisPath+" digest", hexOf(*a.o.Cluster), hexOf(a.cluster))
 		return false, nil
 	}
 	if a.replay, err = raftfsm.NewReplay(g); errors.Is(err, errors.ErrUnsupported) {
 		return false, fmt.Errorf("%w: %w", ErrUnusable, err)
 	} else if err != nil {
-		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a valid genesis, signed by the farm's admin", err.Error())
+		a.report.deviateOutsideLeaves(logleaves.GenesisPath, "a valid genesis, signed by the farm's admin", err.Error())
 		return false, nil
 	}
 	if a.o.Cluster == nil && !slices.Contains(a.o.Known, a.cluster) {
@@ -211,7 +211,7 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 		}
 		a.since = append(a.since, c)
 	}
-	a.trustedRoot, err = a.read(ctx, evidence.TrustedRootPath, tlog.MaxFileBytes)
+	a.trustedRoot, err = a.read(ctx, logleaves.TrustedRootPath, tlog.MaxFileBytes)
 	if _, _, ok := missingFileDeviation(err); ok {
 		a.noRoot = err
 		return nil
@@ -233,7 +233,7 @@ func (a *auditor) verifySignatures(note []byte) (opened *tlog.Opened, err error)
 // verifySignaturesAt checks the signatures on a checkpoint against the log's key and the roster that was in force when the
 // log had `size` leaves.
 func (a *auditor) verifySignaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
-	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
+	trust := logleaves.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
 		trust.LogKey = key
 		if opened, err = trust.Open(note); err == nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -57,7 +57,7 @@ func (s *span) cut(leaves []leaf) []leaf {
 }
 
 // find returns the index and content of the leaf of the epoch with this number. It uses binary search.
-func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch, error) {
+func (s *span) find(ctx context.Context, number uint64) (uint64, *logleaves.Epoch, error) {
 	for low, high := uint64(0), s.to; low < high; {
 		middle := low + (high-low)/2
 		index, e, err := s.firstEpoch(ctx, middle, high)
@@ -76,14 +76,14 @@ func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch
 }
 
 // firstEpoch returns the first epoch leaf in the range [index, high), or nil.
-func (s *span) firstEpoch(ctx context.Context, index, high uint64) (uint64, *evidence.Epoch, error) {
+func (s *span) firstEpoch(ctx context.Context, index, high uint64) (uint64, *logleaves.Epoch, error) {
 	for index < high {
 		entries, err := s.read(ctx, index)
 		if err != nil {
 			return 0, nil, err
 		}
 		for _, raw := range entries[:min(uint64(len(entries)), high-index)] {
-			if x, err := evidence.Read(raw); err == nil && x.Epoch != nil {
+			if x, err := logleaves.Read(raw); err == nil && x.Epoch != nil {
 				return index, x.Epoch, nil
 			}
 			index++

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // event is a leaf that must also be in the status list: a changed key or group key, a withdrawal or a new roster.
@@ -19,16 +19,16 @@ type event struct {
 
 func (a *auditor) withdrawn() (n uint64) {
 	for _, e := range a.events {
-		if l, err := evidence.Read(e.raw); err == nil && l.Withdrawal != nil {
+		if l, err := logleaves.Read(e.raw); err == nil && l.Withdrawal != nil {
 			n++
 		}
 	}
 	return n
 }
 
-func (a *auditor) logged() (out []evidence.Event) {
+func (a *auditor) logged() (out []logleaves.Event) {
 	for _, e := range a.events {
-		out = append(out, evidence.Event{Leaf: e.index, Entry: e.raw})
+		out = append(out, logleaves.Event{Leaf: e.index, Entry: e.raw})
 	}
 	return out
 }
@@ -36,12 +36,12 @@ func (a *auditor) logged() (out []evidence.Event) {
 // loadStatus reads the status list, if the log has one. It returns the log size that the list claims, so that the audit can
 // compute the root hash at that size while it reads the leaves.
 func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err error) {
-	a.status, err = a.read(ctx, evidence.StatusPath, evidence.MaxStatusBytes)
+	a.status, err = a.read(ctx, logleaves.StatusPath, logleaves.MaxStatusBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
 	}
 	if want, got, ok := missingFileDeviation(err); ok {
-		a.report.deviateOutsideLeaves(evidence.StatusPath, want, got)
+		a.report.deviateOutsideLeaves(logleaves.StatusPath, want, got)
 		return 0, false, nil
 	}
 	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the user has not accepted a recovery: fail before reading the whole log
@@ -64,7 +64,7 @@ func (a *auditor) checkStatus() {
 		return
 	}
 	say := func(field, want, got string) {
-		a.report.deviateOutsideLeaves(evidence.StatusPath+" "+field, want, got)
+		a.report.deviateOutsideLeaves(logleaves.StatusPath+" "+field, want, got)
 	}
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed it.
 	_, trust, err := a.founders().OfStatus(a.status)
@@ -72,7 +72,7 @@ func (a *auditor) checkStatus() {
 		say("rosters", "each roster signed by a majority of the previous roster", err.Error())
 		return
 	}
-	s, opened, err := evidence.OpenStatus(a.status, trust, a.clusterKeys...)
+	s, opened, err := logleaves.OpenStatus(a.status, trust, a.clusterKeys...)
 	var served struct {
 		Note string `json:"note"`
 	}
@@ -83,7 +83,7 @@ func (a *auditor) checkStatus() {
 		say("signatures", "a list signed by the log's key and a majority of coordinators", err.Error())
 		return
 	}
-	a.reportUnknownSigners(evidence.StatusPath, []byte(served.Note), opened)
+	a.reportUnknownSigners(logleaves.StatusPath, []byte(served.Note), opened)
 	if root, ok := a.rootAt(s.Size); ok && root != s.Root {
 		say("root", hexOf(root), s.Root.String())
 	}

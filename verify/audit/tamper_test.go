@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // small is a farm with one build of each kind, made once.
@@ -208,10 +208,10 @@ func (x *attack) replace(leaf int, from, to string) {
 }
 
 // kindOf finds the n-th leaf for which that holds.
-func (x *attack) kindOf(n int, that func(l *evidence.Leaf) bool) int {
+func (x *attack) kindOf(n int, that func(l *logleaves.Leaf) bool) int {
 	x.t.Helper()
 	for i := range x.Leaves {
-		if that(must(evidence.Read(x.Leaves[i]))) {
+		if that(must(logleaves.Read(x.Leaves[i]))) {
 			if n--; n < 0 {
 				return i
 			}
@@ -221,15 +221,15 @@ func (x *attack) kindOf(n int, that func(l *evidence.Leaf) bool) int {
 	return 0
 }
 
-func (x *attack) isSummary(l *evidence.Leaf) bool {
+func (x *attack) isSummary(l *logleaves.Leaf) bool {
 	return l.Record != nil && bytes.Equal(l.Record.PKIX, x.World.ClusterKey.PKIX)
 }
 
-func (x *attack) isProvenance(l *evidence.Leaf) bool { return l.Record != nil && !x.isSummary(l) }
+func (x *attack) isProvenance(l *logleaves.Leaf) bool { return l.Record != nil && !x.isSummary(l) }
 
-func isEpoch(l *evidence.Leaf) bool { return l.Epoch != nil }
+func isEpoch(l *logleaves.Leaf) bool { return l.Epoch != nil }
 
-func isBuild(l *evidence.Leaf) bool { return l.Build != nil }
+func isBuild(l *logleaves.Leaf) bool { return l.Build != nil }
 
 // flip changes a byte in the middle of a served file.
 func (x *attack) flip(path string) {
@@ -308,8 +308,8 @@ func TestTamperingIsNamed(t *testing.T) {
 // The state machine accepts the changed entry, and each later epoch once had three deviations for it.
 func TestReplayStopsAtEntriesThatAreNotTheLeafs(t *testing.T) {
 	x := &attack{Served: small().Copy(), t: t}
-	var entries evidence.EpochEntries
-	check(t, wire.Decode(x.Files[evidence.EpochPath(3)], &entries))
+	var entries logleaves.EpochEntries
+	check(t, wire.Decode(x.Files[logleaves.EpochPath(3)], &entries))
 	var batch build.Batch
 	at := slices.IndexFunc(entries, func(e raftfsm.Entry) bool {
 		return wire.Decode(e.Data, &batch) == nil && batch.Commands[0].Type == build.TypeTick
@@ -319,7 +319,7 @@ func TestReplayStopsAtEntriesThatAreNotTheLeafs(t *testing.T) {
 	tick.WallMillis++
 	batch.Commands[0].Payload = wire.Encode(&tick)
 	entries[at].Data = wire.Encode(&batch)
-	x.Files[evidence.EpochPath(3)] = wire.Encode(&entries)
+	x.Files[logleaves.EpochPath(3)] = wire.Encode(&entries)
 	if r := x.run(); !strings.HasPrefix(r.Stopped, "at epoch 3, whose entries are not") || r.Epochs != 2 || r.Clean() || len(r.Deviations) > 4 {
 		t.Errorf("it stopped %q after %d epochs, with %v", r.Stopped, r.Epochs, r.Deviations)
 	}

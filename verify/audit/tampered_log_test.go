@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -56,18 +56,18 @@ var tamperedStatements = []tampering{
 	{"a summary's time", func(x *attack) { x.summary(delivering, func(s *attest.Summary) { s.WallMillis += 3_600_000 }) }, "timeVerified", 0},
 	{"a party left out of a summary", func(x *attack) {
 		x.summary(delivering, func(s *attest.Summary) {
-			s.LeftOut = []attest.LeftOut{{Worker: s.Agreed[0].Worker, Why: evidence.WhyForged}}
+			s.LeftOut = []attest.LeftOut{{Worker: s.Agreed[0].Worker, Why: logleaves.WhyForged}}
 		})
 	}, "inputAttestations", 0},
 	{"an input left out of a summary", func(x *attack) { x.summary(delivering, func(s *attest.Summary) { s.Inputs = s.Inputs[1:] }) }, "inputAttestations", 0},
 	{"why a party was left out", func(x *attack) {
-		x.summary(func(t *build.Transcript) bool { return leavesOut(x, t) }, func(s *attest.Summary) { s.LeftOut[0].Why = evidence.WhyUnsigned })
+		x.summary(func(t *build.Transcript) bool { return leavesOut(x, t) }, func(s *attest.Summary) { s.LeftOut[0].Why = logleaves.WhyUnsigned })
 	}, "gavel_left_out", 0},
 }
 
 // leavesOut says whether a build's summary leaves somebody out.
 func leavesOut(x *attack, t *build.Transcript) bool {
-	statement, _, err := attest.ReadEnvelope(x.Files[evidence.SummaryPath(t.Build.ID)])
+	statement, _, err := attest.ReadEnvelope(x.Files[logleaves.SummaryPath(t.Build.ID)])
 	return err == nil && len(must(attest.ParseSummary(statement)).LeftOut) > 0
 }
 
@@ -96,7 +96,7 @@ var tamperedLeaves = []tampering{
 	{"an epoch's farm time", func(x *attack) { x.digit(x.kindOf(2, isEpoch), `"farm_millis":"`) }, "farm_millis", 0},
 	{"an epoch's number", func(x *attack) { x.replace(x.kindOf(2, isEpoch), `"number":"3"`, `"number":"70000"`) }, "number", 0},
 	{"a verdict's leaf", func(x *attack) {
-		n := x.kindOf(0, func(l *evidence.Leaf) bool { return l.Build != nil && l.Build.Verdict == "cancelled" })
+		n := x.kindOf(0, func(l *logleaves.Leaf) bool { return l.Build != nil && l.Build.Verdict == "cancelled" })
 		x.replace(n, `"cancelled"`, `"expired"`)
 	}, "verdict", 0},
 	{"a certificate's leaf", func(x *attack) { x.digit(x.kindOf(1, isBuild), `"signature":"`) }, "certificate.signature", 0},
@@ -174,22 +174,22 @@ var tamperedFiles = []tampering{
 	}, "checkpoint", 0},
 	{"a transcript", func(x *attack) {
 		i, _ := x.certified(delivering)
-		x.flip(evidence.TranscriptPath(x.Items[i].Certified.Transcript))
+		x.flip(logleaves.TranscriptPath(x.Items[i].Certified.Transcript))
 	}, "transcript/", 0},
 	{"a manifest", func(x *attack) {
 		_, t := x.certified(delivering)
-		content, _, _ := evidence.DeliveredManifest(&t.Build)
-		x.flip(evidence.ManifestPath(content))
+		content, _, _ := logleaves.DeliveredManifest(&t.Build)
+		x.flip(logleaves.ManifestPath(content))
 	}, "manifest/", 0},
 	{"a summary's envelope", func(x *attack) {
 		_, t := x.certified(delivering)
-		x.flip(evidence.SummaryPath(t.Build.ID))
+		x.flip(logleaves.SummaryPath(t.Build.ID))
 	}, "vsa/", 0},
-	{"an epoch's entries", func(x *attack) { x.leaf = x.kindOf(2, isEpoch); x.flip(evidence.EpochPath(3)) }, "", 3},
+	{"an epoch's entries", func(x *attack) { x.leaf = x.kindOf(2, isEpoch); x.flip(logleaves.EpochPath(3)) }, "", 3},
 	{"genesis", func(x *attack) {
 		g := *x.Genesis
 		g.Params.ValidatorFee++
-		x.Files[evidence.GenesisPath] = wire.Encode(&g)
+		x.Files[logleaves.GenesisPath] = wire.Encode(&g)
 	}, "genesis", 0},
 	{"a genesis that another admin signed", func(x *attack) {
 		cluster := x.Genesis.Digest()
@@ -197,27 +197,27 @@ var tamperedFiles = []tampering{
 		g := *x.Genesis
 		g.AdminKey = x.World.Requesters[0].PKIX
 		check(x.t, g.Sign(x.World.Requesters[0].Sign))
-		x.Files[evidence.GenesisPath] = wire.Encode(&g)
+		x.Files[logleaves.GenesisPath] = wire.Encode(&g)
 	}, "genesis digest", 0},
-	{"the trusted root", func(x *attack) { x.flip(evidence.TrustedRootPath) }, "trusted_root.json", 0},
+	{"the trusted root", func(x *attack) { x.flip(logleaves.TrustedRootPath) }, "trusted_root.json", 0},
 	{"a transcript missing", func(x *attack) {
 		i, _ := x.certified(func(t *build.Transcript) bool { return t.Build.Verdict == build.Cancelled })
-		x.remove(evidence.TranscriptPath(x.Items[i].Certified.Transcript))
+		x.remove(logleaves.TranscriptPath(x.Items[i].Certified.Transcript))
 	}, "transcript/", 0},
 	{"a manifest missing", func(x *attack) {
 		_, t := x.certified(delivering)
-		content, _, _ := evidence.DeliveredManifest(&t.Build)
-		x.remove(evidence.ManifestPath(content))
+		content, _, _ := logleaves.DeliveredManifest(&t.Build)
+		x.remove(logleaves.ManifestPath(content))
 	}, "manifest/", 0},
 	{"a summary missing", func(x *attack) {
 		_, t := x.certified(delivering)
-		x.remove(evidence.SummaryPath(t.Build.ID))
+		x.remove(logleaves.SummaryPath(t.Build.ID))
 	}, "vsa/", 0},
-	{"an epoch missing", func(x *attack) { x.leaf = x.kindOf(2, isEpoch); x.remove(evidence.EpochPath(3)) }, "epoch/3", 0},
+	{"an epoch missing", func(x *attack) { x.leaf = x.kindOf(2, isEpoch); x.remove(logleaves.EpochPath(3)) }, "epoch/3", 0},
 	{"a file that nothing calls for", func(x *attack) { x.Files["notes.txt"] = []byte("hello") }, "notes.txt", 0},
 	{"a transcript that nothing calls for", func(x *attack) { x.Files["transcript/"+strings.Repeat("ab", 32)] = []byte("hello") }, "transcript/abab", 0},
 	{"an epoch that nothing calls for", func(x *attack) { x.Files["epoch/999"] = []byte{0, 0, 0, 0} }, "epoch/999", 0},
-	{"a status list", func(x *attack) { x.flip(evidence.StatusPath) }, "status.json", 0},
+	{"a status list", func(x *attack) { x.flip(logleaves.StatusPath) }, "status.json", 0},
 	{"a command that its sender has a receipt for", func(x *attack) {
 		x.o.Receipts = []*Receipt{x.receipt(true)}
 	}, "receipt", 0},

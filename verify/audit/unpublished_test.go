@@ -12,7 +12,7 @@ import (
 
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/longtest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -37,7 +37,7 @@ func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
 		}
 	}
 	for from := last; from >= 1; from-- {
-		check(t, os.Remove(filepath.Join(dir, filepath.FromSlash(evidence.EpochPath(from)))))
+		check(t, os.Remove(filepath.Join(dir, filepath.FromSlash(logleaves.EpochPath(from)))))
 		if from > 2 && from < last-3 {
 			continue
 		}
@@ -85,7 +85,7 @@ func TestEpochsPublishedDuringAnAuditAreNoGap(t *testing.T) {
 	dir := t.TempDir()
 	check(t, must(w.Serve()).Write(dir))
 	audit := func(misses int) *Report {
-		return must(Run(t.Context(), &late{tlog.DirSource(dir), evidence.EpochPath(2), misses}, Options{Cluster: &w.Cluster}))
+		return must(Run(t.Context(), &late{tlog.DirSource(dir), logleaves.EpochPath(2), misses}, Options{Cluster: &w.Cluster}))
 	}
 	all := audit(0).Epochs
 	if r := audit(1); !r.Clean() || r.Epochs != 1 || r.Unpublished != all-1 {

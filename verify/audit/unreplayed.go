@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -49,7 +49,7 @@ type summaryFiles struct {
 // buildOfSummary returns the build whose summary has this path.
 func buildOfSummary(path string) (raftfsm.ID, bool) {
 	id, ok := shortid.Whole(strings.TrimSuffix(strings.TrimPrefix(path, summariesDir), summarySuffix))
-	return id, ok && evidence.SummaryPath(id) == path
+	return id, ok && logleaves.SummaryPath(id) == path
 }
 
 // listSummaries lists the summary files that the replay has not read.
@@ -111,7 +111,7 @@ func (a *auditor) indexSummary(ctx context.Context, path string, key []byte) err
 	}
 	s.byPart[string(signature)] = path
 	entry, _ := attest.Leaf(statement, signature, key) // Read refuses the nil of an error
-	if x, err := evidence.Read(entry); err == nil && x.Record != nil {
+	if x, err := logleaves.Read(entry); err == nil && x.Record != nil {
 		s.byPart[string(x.Record.Digest)] = path
 	}
 	return nil
@@ -168,7 +168,7 @@ func (a *auditor) openSummary(ctx context.Context, path string, key []byte) (*ce
 func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) error {
 	a, s := c.a, c.summary
 	c.item = &raftfsm.CertifiedItem{Build: s.Build, Transcript: s.Transcript, Certificate: s.Certificate}
-	f := file{path: evidence.TranscriptPath(s.Transcript)}
+	f := file{path: logleaves.TranscriptPath(s.Transcript)}
 	f.raw, f.err = a.read(ctx, f.path, tlog.MaxFileBytes)
 	if _, _, missing := missingFileDeviation(f.err); f.err != nil && !missing {
 		return f.err
@@ -220,7 +220,7 @@ func (a *auditor) reportUnmatchedSummaries(ctx context.Context) error {
 
 // add counts a leaf that the replay did not reach. ofCluster is true if a key of the cluster signed the leaf's
 // record.
-func (n *Newer) add(x *evidence.Leaf, ofCluster bool) {
+func (n *Newer) add(x *logleaves.Leaf, ofCluster bool) {
 	n.Leaves++
 	switch {
 	case x == nil:

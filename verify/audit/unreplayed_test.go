@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -65,7 +65,7 @@ func TestAnAuditCountsOnlyWhatItReplayed(t *testing.T) {
 			}
 		}
 		for i, raw := range cut.Leaves {
-			item, x, into := cut.Items[cut.Of[i]], must(evidence.Read(raw)), &newer
+			item, x, into := cut.Items[cut.Of[i]], must(logleaves.Read(raw)), &newer
 			if cut.Of[i] <= lastEpoch || item.Certified != nil && settled[item.Certified.Build] {
 				into = &replayed
 			}
@@ -112,15 +112,15 @@ func TestDamageToTheNewestBuildIsFound(t *testing.T) {
 	var cut *audittest.Served
 	var newest *raftfsm.CertifiedItem
 	for i, item := range s.Items {
-		if c := item.Certified; c != nil && s.Files[evidence.SummaryPath(c.Build)] != nil && slices.ContainsFunc(s.Items[:i], func(x raftfsm.Item) bool { return x.Epoch != nil }) {
+		if c := item.Certified; c != nil && s.Files[logleaves.SummaryPath(c.Build)] != nil && slices.ContainsFunc(s.Items[:i], func(x raftfsm.Item) bool { return x.Epoch != nil }) {
 			cut, newest = endingBefore(t, s, i+1), c
 			if audited(t, cut, Options{}).Newer.Builds > 0 {
 				break
 			}
 		}
 	}
-	summary, transcript := evidence.SummaryPath(newest.Build), evidence.TranscriptPath(newest.Transcript)
-	content, _, _ := evidence.DeliveredManifest(&must(build.ReadTranscript(cut.Files[transcript], newest.Transcript)).Build)
+	summary, transcript := logleaves.SummaryPath(newest.Build), logleaves.TranscriptPath(newest.Transcript)
+	content, _, _ := logleaves.DeliveredManifest(&must(build.ReadTranscript(cut.Files[transcript], newest.Transcript)).Build)
 	statement, signature, err := attest.ReadEnvelope(cut.Files[summary])
 	check(t, err)
 	otherSignature := slices.Clone(signature)
@@ -134,7 +134,7 @@ func TestDamageToTheNewestBuildIsFound(t *testing.T) {
 		"another statement": {summary, must(attest.Envelope(append(slices.Clone(statement), ' '), signature))},
 		"another signature": {summary, must(attest.Envelope(statement, otherSignature))},
 		"the transcript":    {transcript, []byte("other")},
-		"the manifest":      {evidence.ManifestPath(content), []byte("other")},
+		"the manifest":      {logleaves.ManifestPath(content), []byte("other")},
 	} {
 		dir := t.TempDir()
 		check(t, cut.Write(dir))

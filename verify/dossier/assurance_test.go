@@ -12,8 +12,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/policy"
 )
 
@@ -131,7 +131,7 @@ func summarise(t *testing.T, rules build.Rules, change func(*attest.Summary), fi
 		m.Outputs = append(m.Outputs, build.Output{Path: files[i], Type: build.OutputFile, Digest: sha256.Sum256([]byte(files[i+1]))})
 	}
 	record.Build.Rules, record.Build.Terms.Expect = rules, nil
-	s := (&evidence.Certified{Item: &raftfsm.CertifiedItem{}, Transcript: &record, Manifest: m, Ends: attest.Ends(files[1])}).Summary(nil, nil)
+	s := (&logleaves.Certified{Item: &raftfsm.CertifiedItem{}, Transcript: &record, Manifest: m, Ends: attest.Ends(files[1])}).Summary(nil, nil)
 	if change != nil {
 		change(s)
 	}

@@ -18,8 +18,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 	"gavel/verify/transcript"
 )
@@ -49,11 +49,11 @@ type inquiry struct {
 	bar    requirement.Bar
 	report *Report
 
-	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
-	status  *evidence.Status
-	asOf    *tlog.Opened         // the status list's signed note, with its cosigners and their times
-	cluster [][]byte             // the cluster's public keys: the one in the genesis, then its replacements from the verified status list
-	revoked map[ID]*evidence.Key // the keys that the status list revokes, by id
+	members logleaves.Membership // the coordinators, according to the status list; unset without a genesis
+	status  *logleaves.Status
+	asOf    *tlog.Opened          // the status list's signed note, with its cosigners and their times
+	cluster [][]byte              // the cluster's public keys: the one in the genesis, then its replacements from the verified status list
+	revoked map[ID]*logleaves.Key // the keys that the status list revokes, by id
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
@@ -157,13 +157,13 @@ func (q *inquiry) openStatus() {
 	if g == nil {
 		return
 	}
-	q.members, q.cluster = evidence.Founders(g), [][]byte{g.ClusterKey}
+	q.members, q.cluster = logleaves.Founders(g), [][]byte{g.ClusterKey}
 	if len(q.files.Status) == 0 {
 		return
 	}
 	members, trust, err := q.members.Accepting(q.trust.Recoveries...).OfStatus(q.files.Status)
 	if err == nil {
-		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, claimedKeys(g, q.files.Status))...)
+		q.status, q.asOf, err = logleaves.OpenStatus(q.files.Status, trust, clusterKeys(g, claimedKeys(g, q.files.Status))...)
 	}
 	if err != nil {
 		q.report.Fail("the status list: %v", err)
@@ -179,18 +179,18 @@ func (q *inquiry) openStatus() {
 }
 
 // claimedKeys extracts the latest changes of the cluster's key from a status list that is not verified yet.
-func claimedKeys(g *raftfsm.Genesis, status []byte) *evidence.Status {
-	s := new(evidence.Status)
+func claimedKeys(g *raftfsm.Genesis, status []byte) *logleaves.Status {
+	s := new(logleaves.Status)
 	if f, err := statusfile.Split(status); err == nil {
 		for leaf, entry := range f.Events(fmt.Sprintf(`{"account":"%x"`, build.ClusterKeyID(g.Digest()))) {
-			s.Events = append(s.Events[max(0, len(s.Events)+1-maxTried):], evidence.Event{Leaf: leaf, Entry: entry})
+			s.Events = append(s.Events[max(0, len(s.Events)+1-maxTried):], logleaves.Event{Leaf: leaf, Entry: entry})
 		}
 	}
 	return s
 }
 
 // clusterKeys returns the cluster's key from the genesis, followed by the replacements that a status list names.
-func clusterKeys(g *raftfsm.Genesis, s *evidence.Status) [][]byte {
+func clusterKeys(g *raftfsm.Genesis, s *logleaves.Status) [][]byte {
 	out := [][]byte{g.ClusterKey}
 	events, _ := s.KeyEvents(build.ClusterKeyID(g.Digest()))
 	for _, e := range events {
@@ -398,7 +398,7 @@ func (q *inquiry) groupKeys() [][96]byte {
 func (q *inquiry) replacedKeys() map[[32]byte][][]byte {
 	out := map[[32]byte][][]byte{}
 	for _, e := range q.status.Events {
-		leaf, err := evidence.Read(e.Entry)
+		leaf, err := logleaves.Read(e.Entry)
 		if err != nil || leaf.Key == nil || leaf.Key.NewKey == "" {
 			continue
 		}
@@ -422,7 +422,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 			return
 		}
 	}
-	differs, err := evidence.CompareSummary(s, item, t, m)
+	differs, err := logleaves.CompareSummary(s, item, t, m)
 	if err != nil {
 		q.report.Fail("the summary: %v", err)
 		return

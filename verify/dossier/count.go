@@ -7,8 +7,8 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 // Count is the number of machines that vouch for a result, and the number of their operators. The result is correct if
@@ -18,14 +18,14 @@ type Count = assurance.Count
 
 // revokedKeys maps the id of each revoked key to its revocation. It ignores revocations after asOf. All predecessors of a revoked key
 // count as revoked too, because a thief can rotate a stolen key, and only the current key can be revoked.
-func revokedKeys(status *evidence.Status, asOf time.Time) map[ID]*evidence.Key {
+func revokedKeys(status *logleaves.Status, asOf time.Time) map[ID]*logleaves.Key {
 	idOf := func(inHex string) ID {
-		pkix, _ := hex.DecodeString(inHex) // evidence.Read has checked the digits
+		pkix, _ := hex.DecodeString(inHex) // logleaves.Read has checked the digits
 		return keys.ID(pkix)
 	}
-	revoked := map[ID]*evidence.Key{}
+	revoked := map[ID]*logleaves.Key{}
 	for _, e := range slices.Backward(status.Events) {
-		l, err := evidence.Read(e.Entry)
+		l, err := logleaves.Read(e.Entry)
 		if err != nil || l.Key == nil || !asOf.IsZero() && l.Key.WallMillis > asOf.UnixMilli() {
 			continue
 		}
@@ -39,7 +39,7 @@ func revokedKeys(status *evidence.Status, asOf time.Time) map[ID]*evidence.Key {
 }
 
 // Revocation returns the revocation of a public key in PKIX DER, or of a later key that replaced it. It returns nil if there is none.
-func (f *Farm) Revocation(pkix []byte) *evidence.Key { return f.opened.revoked[keys.ID(pkix)] }
+func (f *Farm) Revocation(pkix []byte) *logleaves.Key { return f.opened.revoked[keys.ID(pkix)] }
 
 // Voucher describes the worker of one of the build's attempts, for a Count.
 func (b *Build) Voucher(a *build.Attempt) assurance.Voucher {
@@ -49,7 +49,7 @@ func (b *Build) Voucher(a *build.Attempt) assurance.Voucher {
 // counter knows which workers count for the user.
 type counter struct {
 	trust   *Trust
-	revoked map[ID]*evidence.Key
+	revoked map[ID]*logleaves.Key
 }
 
 func (q *inquiry) counter() counter { return counter{q.trust, q.revoked} }

@@ -19,8 +19,8 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -99,7 +99,7 @@ func libraryOf(w *audittest.World) (_ *library, err error) {
 			if err := wire.Decode(l.served.Transcripts[c.Transcript], t); err != nil {
 				return nil, err
 			}
-			if content, _, ok := evidence.DeliveredManifest(&t.Build); ok {
+			if content, _, ok := logleaves.DeliveredManifest(&t.Build); ok {
 				l.built = append(l.built, &built{c, t, w.Manifests[content], uint64(i), n})
 				l.group = t.GroupKey
 			}
@@ -137,7 +137,7 @@ func (l *library) bundle(t testing.TB, b *built, leaf int) []byte {
 func (l *library) statement(t testing.TB, b *built, leaf int) (statement, sig []byte) {
 	t.Helper()
 	if leaf == b.leaves-1 {
-		statement, sig, err := attest.ReadEnvelope(l.served.Files[evidence.SummaryPath(b.item.Build)])
+		statement, sig, err := attest.ReadEnvelope(l.served.Files[logleaves.SummaryPath(b.item.Build)])
 		check(t, err)
 		return statement, sig
 	}
@@ -292,20 +292,20 @@ func TestWhatContradictsFails(t *testing.T) {
 	}
 	event := func(leaf uint64, raw []byte, err error) []byte {
 		check(t, err)
-		status, err := l.statusList(evidence.Event{Leaf: leaf, Entry: raw})
+		status, err := l.statusList(logleaves.Event{Leaf: leaf, Entry: raw})
 		check(t, err)
 		return status
 	}
 	withdrawal := func(wallMillis int64) []byte {
-		raw, err := evidence.WithdrawalLeaf(&raftfsm.WithdrawalItem{Withdrawal: raftfsm.Withdrawal{Build: b.item.Build, WallMillis: wallMillis}, Reason: "refuted"})
+		raw, err := logleaves.WithdrawalLeaf(&raftfsm.WithdrawalItem{Withdrawal: raftfsm.Withdrawal{Build: b.item.Build, WallMillis: wallMillis}, Reason: "refuted"})
 		return event(l.log.Size()-1, raw, err)
 	}
 	revocation := func(leaf uint64, key []byte) []byte {
-		raw, err := evidence.KeyLeaf(&raftfsm.KeyItem{Role: "worker", KeyEvent: raftfsm.KeyEvent{OldKey: key, Revoked: true, Reason: "stolen", WallMillis: 1_790_000_500_000}})
+		raw, err := logleaves.KeyLeaf(&raftfsm.KeyItem{Role: "worker", KeyEvent: raftfsm.KeyEvent{OldKey: key, Revoked: true, Reason: "stolen", WallMillis: 1_790_000_500_000}})
 		return event(leaf, raw, err)
 	}
 	replacement := func(leaf uint64) []byte {
-		raw, err := evidence.KeyLeaf(&raftfsm.KeyItem{Role: raftfsm.RoleCluster, KeyEvent: raftfsm.KeyEvent{OldKey: l.world.ClusterKey.PKIX, NewKey: l.world.Admin.PKIX, WallMillis: 1_790_000_500_000}})
+		raw, err := logleaves.KeyLeaf(&raftfsm.KeyItem{Role: raftfsm.RoleCluster, KeyEvent: raftfsm.KeyEvent{OldKey: l.world.ClusterKey.PKIX, NewKey: l.world.Admin.PKIX, WallMillis: 1_790_000_500_000}})
 		return event(leaf, raw, err)
 	}
 	at := func(unix int64) func(*dossier.Files, *dossier.Trust) {

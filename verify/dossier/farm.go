@@ -11,22 +11,22 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/policy"
 )
 
 // Farm checks many builds of one farm against one status list. It is safe for concurrent use.
 type Farm struct {
 	// Status is the verified status list. SignedAt is when a majority of coordinators had signed it, or zero if too few signatures are dated.
-	Status   *evidence.Status
+	Status   *logleaves.Status
 	SignedAt time.Time
 	// Recovery is the latest disaster recovery in the status list, or nil. The user has accepted it in Trust.Recoveries.
 	Recovery *build.Roster
 
 	opened      inquiry
-	replaced    *Farm            // the list that came with the evidence, if this one has taken its place
-	others      []evidence.Event // the events of Status, except withdrawals
-	withdrawals map[ID][]evidence.Event
+	replaced    *Farm             // the list that came with the evidence, if this one has taken its place
+	others      []logleaves.Event // the events of Status, except withdrawals
+	withdrawals map[ID][]logleaves.Event
 }
 
 // OpenFarm verifies a status list, and returns a Farm that checks builds against it. t.Genesis must be set.
@@ -47,12 +47,12 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 
 // farmOf returns the Farm for the status list that q has verified.
 func farmOf(q inquiry) *Farm {
-	f := &Farm{Status: q.status, Recovery: q.members.Rosters().LastRecovery(), opened: q, withdrawals: map[ID][]evidence.Event{}}
+	f := &Farm{Status: q.status, Recovery: q.members.Rosters().LastRecovery(), opened: q, withdrawals: map[ID][]logleaves.Event{}}
 	if unix, dated := q.statusTime(); dated {
 		f.SignedAt = time.Unix(unix, 0).UTC()
 	}
 	for _, e := range q.status.Events {
-		if leaf, err := evidence.Read(e.Entry); err == nil && leaf.Withdrawal != nil {
+		if leaf, err := logleaves.Read(e.Entry); err == nil && leaf.Withdrawal != nil {
 			id := ID(leaf.Withdrawal.Build)
 			f.withdrawals[id] = append(f.withdrawals[id], e)
 		} else {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // With returns a Farm for the newest status list, chosen from f's list and the given lists. Each list must be valid. The newest
@@ -34,11 +34,11 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 	return f, nil
 }
 
-func continues(later, earlier []evidence.Event) bool {
+func continues(later, earlier []logleaves.Event) bool {
 	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, sameEvent)
 }
 
-func sameEvent(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
+func sameEvent(a, b logleaves.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
 
 // newest returns the newest of the status lists. With only one list or no genesis, it returns the first list, and leaves its verification to Check.
 func newest(t *Trust, lists [][]byte) ([]byte, error) {

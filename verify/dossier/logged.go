@@ -5,7 +5,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -28,7 +28,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	for _, key := range q.cluster {
 		trust := q.members.Trust(e.Size)
 		if q.status != nil {
-			trust = evidence.Unrevoked(trust, e.Size, q.status.Events)
+			trust = logleaves.Unrevoked(trust, e.Size, q.status.Events)
 		}
 		trust.LogKey, trust.Witnesses, trust.WitnessQuorum = key, q.trust.Witnesses, q.trust.WitnessQuorum
 		if opened, err = trust.Open(e.Checkpoint); err == nil {

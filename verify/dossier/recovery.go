@@ -6,7 +6,7 @@ import (
 
 	"gavel/internal/proof/checkfailure"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // A recovery drops the end of a farm's log, so evidence from that end fails with a later status list. This file tells
@@ -48,8 +48,8 @@ func (c cut) explain(what string, signedUnix int64) error {
 }
 
 // eventsBefore returns the events among the first leaves of f's log.
-func (f *Farm) eventsBefore(size uint64) []evidence.Event {
-	return slices.DeleteFunc(slices.Clone(f.Status.Events), func(e evidence.Event) bool { return e.Leaf >= size })
+func (f *Farm) eventsBefore(size uint64) []logleaves.Event {
+	return slices.DeleteFunc(slices.Clone(f.Status.Events), func(e logleaves.Event) bool { return e.Leaf >= size })
 }
 
 // agreesWith reports whether two logs have the same events among their first leaves.
@@ -92,7 +92,7 @@ func (f *Farm) before(c cut) *Farm {
 	status.Size = c.kept
 	status.Events = f.eventsBefore(c.kept)
 	q := f.opened
-	members, err := evidence.Founders(q.trust.Genesis).Accepting(c.Earlier).After(status.Events)
+	members, err := logleaves.Founders(q.trust.Genesis).Accepting(c.Earlier).After(status.Events)
 	if err != nil {
 		return nil
 	}

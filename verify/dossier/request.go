@@ -16,8 +16,8 @@ import (
 	"gavel/internal/proof/requirement"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/policy"
 	"gavel/verify/tlog"
 )
@@ -237,7 +237,7 @@ func given(first string, more []string) []string {
 
 func (r *Request) statusLists() (lists [][]byte, _ error) {
 	for _, path := range given(r.Status, r.MoreStatus) {
-		raw, err := r.file(path, evidence.MaxStatusBytes)
+		raw, err := r.file(path, logleaves.MaxStatusBytes)
 		if err != nil {
 			return nil, unreadable("reading the status list: %w", err)
 		}

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -46,23 +46,23 @@ func TestATranscriptAloneSpeaksForNoKey(t *testing.T) {
 }
 
 // statusList signs a list with events as coordinators do.
-func (l *library) statusList(events ...evidence.Event) ([]byte, error) {
+func (l *library) statusList(events ...logleaves.Event) ([]byte, error) {
 	return l.statusListAt([]int64{signedUnix, signedUnix}, events...)
 }
 
 // statusListAt is statusList, signed by the first coordinators at these times.
-func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte, error) {
+func (l *library) statusListAt(times []int64, events ...logleaves.Event) ([]byte, error) {
 	w, origin := l.world, tlog.Origin(l.world.Cluster)
-	s := evidence.Status{Type: evidence.TypeStatus, Origin: origin, Size: l.log.Size(), Root: evidence.Hex(l.log.Root()), Events: append([]evidence.Event{}, events...)}
+	s := logleaves.Status{Type: logleaves.TypeStatus, Origin: origin, Size: l.log.Size(), Root: logleaves.Hex(l.log.Root()), Events: append([]logleaves.Event{}, events...)}
 	list, err := s.Bytes()
 	if err != nil {
 		return nil, err
 	}
-	note, err := tlog.SignCheckpoint(evidence.StatusCheckpoint(origin, s.Size, list), w.ClusterKey.Sign, w.ClusterKey.PKIX)
+	note, err := tlog.SignCheckpoint(logleaves.StatusCheckpoint(origin, s.Size, list), w.ClusterKey.Sign, w.ClusterKey.PKIX)
 	if err != nil {
 		return nil, err
 	}
-	trust := evidence.StatusTrust(evidence.Trust(w.Genesis))
+	trust := logleaves.StatusTrust(logleaves.Trust(w.Genesis))
 	for i, c := range w.Coordinators[:len(times)] {
 		line, err := tlog.Cosign(note, tlog.CosignerName(trust.Origin, c.Name), times[i], c.Sign, c.PKIX)
 		if err != nil {
@@ -72,7 +72,7 @@ func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte,
 			return nil, err
 		}
 	}
-	return evidence.SignedStatus(list, note)
+	return logleaves.SignedStatus(list, note)
 }
 
 // An unsigned list may name thousands of keys as the cluster's. The list was once read again for
@@ -80,18 +80,18 @@ func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte,
 func TestListOfManyKeysIsReadOnce(t *testing.T) {
 	longtest.Slow(t)
 	l := books(t)
-	s := evidence.Status{Type: evidence.TypeStatus, Origin: tlog.Origin(l.world.Cluster), Size: 1 << 20}
+	s := logleaves.Status{Type: logleaves.TypeStatus, Origin: tlog.Origin(l.world.Cluster), Size: 1 << 20}
 	for i := range uint64(5000) {
 		item := raftfsm.KeyItem{Account: build.ClusterKeyID(l.world.Cluster), Role: raftfsm.RoleCluster}
 		item.NewKey = binary.BigEndian.AppendUint64(l.world.ClusterKey.PKIX[:len(l.world.ClusterKey.PKIX)-8:len(l.world.ClusterKey.PKIX)-8], i)
-		raw, err := evidence.KeyLeaf(&item)
+		raw, err := logleaves.KeyLeaf(&item)
 		check(t, err)
-		s.Events = append(s.Events, evidence.Event{Leaf: i, Entry: raw})
+		s.Events = append(s.Events, logleaves.Event{Leaf: i, Entry: raw})
 	}
 	list, err := s.Bytes()
 	check(t, err)
 	f := l.dossier(t, l.agreed(t))
-	f.Status, err = evidence.SignedStatus(list, l.note)
+	f.Status, err = logleaves.SignedStatus(list, l.note)
 	check(t, err)
 	begun := time.Now()
 	r, err := dossier.Check(f, l.trust())

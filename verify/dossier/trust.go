@@ -10,7 +10,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -90,7 +90,7 @@ func (t *Trust) usable() error {
 		return fmt.Errorf("%w: the witness quorum is %d, but %d witnesses are named: the quorum must be between 0 and the number of witnesses", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))
 	}
 	if t.Genesis != nil {
-		trust := evidence.Trust(t.Genesis)
+		trust := logleaves.Trust(t.Genesis)
 		trust.Witnesses = t.Witnesses
 		if err := trust.Check(); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnusable, err)

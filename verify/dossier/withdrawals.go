@@ -10,7 +10,7 @@ import (
 	"gavel/internal/proof/checkfailure"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // checkSummaryResult adds a failure if the farm's summary was made after Trust.AsOf, or says FAILED.
@@ -99,7 +99,7 @@ func (q *inquiry) statusTime() (unix int64, dated bool) {
 // have signed the statement. A replaced cluster key counts as revoked. A replaced worker key does not.
 func (q *inquiry) checkRevocations(stands func(wallMillis int64) bool) {
 	for _, e := range q.status.Events {
-		leaf, err := evidence.Read(e.Entry)
+		leaf, err := logleaves.Read(e.Entry)
 		if err != nil || leaf.Key == nil || !leaf.Key.Revoked && leaf.Key.Role != raftfsm.RoleCluster {
 			continue
 		}

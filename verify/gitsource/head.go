@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // Commit lists the files of a commit, as stored in Git's objects. The content of the work tree is ignored.
@@ -42,7 +42,7 @@ func Head(ctx context.Context, dir string) (*Commit, error) { return At(ctx, dir
 
 // At reads a commit from a clone, like Head. revision is "HEAD" or the full id of a commit.
 func At(ctx context.Context, dir, revision string) (*Commit, error) {
-	command, says := checkout.Git(ctx, dir, "rev-parse", revision, "--show-prefix", "--show-cdup"), new(strings.Builder)
+	command, says := gitcheckout.Git(ctx, dir, "rev-parse", revision, "--show-prefix", "--show-cdup"), new(strings.Builder)
 	command.Stderr = says
 	out, err := command.Output()
 	lines := append(strings.Split(string(out), "\n"), "", "")
@@ -70,7 +70,7 @@ func (cloneError) Unwrap() error   { return ErrRepository }
 // noClone returns an error that explains why git found no commit in dir. says is git's standard error output.
 func noClone(dir, says string, err error) error {
 	const advice = "Give the directory that git clone made"
-	if err := checkout.ForeignOwner(dir, says); err != nil {
+	if err := gitcheckout.ForeignOwner(dir, says); err != nil {
 		return cloneError(err.Error())
 	}
 	switch info, absent := os.Stat(dir); {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // ErrTree says that a commit has no input root: its tree contains something that an input tree
@@ -117,7 +117,7 @@ func checkTarget(target string) error {
 // BlobID returns the id, in hex, that Git gives a file's content. commit is any id of the same
 // repository; its length decides between SHA-1 and SHA-256.
 func BlobID(commit string, content []byte) string {
-	h := checkout.NewHash(len(commit)/2, typeBlob, int64(len(content)))
+	h := gitcheckout.NewHash(len(commit)/2, typeBlob, int64(len(content)))
 	_, _ = h.Write(content) // never fails
 	return hex.EncodeToString(h.Sum(nil))
 }

@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // ErrRepository says that a repository does not have the commit: clone or fetch it first. A failure of git or of the
@@ -29,7 +29,7 @@ type objects struct {
 // openObjects starts git.
 func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error) {
 	// Without these limits git maps whole packs into its memory.
-	git := checkout.Git(ctx, dir, "-c", "core.packedGitLimit=32m", "-c", "core.packedGitWindowSize=8m", "-c", "core.deltaBaseCacheLimit=32m",
+	git := gitcheckout.Git(ctx, dir, "-c", "core.packedGitLimit=32m", "-c", "core.packedGitWindowSize=8m", "-c", "core.deltaBaseCacheLimit=32m",
 		"-c", "core.bigFileThreshold=16m", "cat-file", "--batch")
 	o := &objects{command: git, says: &strings.Builder{}, idBytes: idBytes}
 	o.command.Stderr = o.says
@@ -78,10 +78,10 @@ func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, 
 // readAnswer reads an object that was already requested from git, and writes its content to `to`. It returns an error if
 // the content does not hash to the object's id.
 func (o *objects) readAnswer(id, kind string, limit int64, to io.Writer) (size int64, err error) {
-	err = checkout.ReadObject(o.answers, to, func(foundID, foundKind string, foundSize int64) error {
+	err = gitcheckout.ReadObject(o.answers, to, func(foundID, foundKind string, foundSize int64) error {
 		size = foundSize
 		if foundID != id || foundKind != kind {
-			return fmt.Errorf("%w: git returned the %s %s", checkout.ErrNoObject, foundKind, foundID)
+			return fmt.Errorf("%w: git returned the %s %s", gitcheckout.ErrNoObject, foundKind, foundID)
 		}
 		if size > limit {
 			return fmt.Errorf("%w: the %s %s has %d bytes, but the limit is %d", ErrTree, kind, id, size, limit)
@@ -89,11 +89,11 @@ func (o *objects) readAnswer(id, kind string, limit int64, to io.Writer) (size i
 		return nil
 	})
 	switch {
-	case errors.Is(err, checkout.ErrCutOff):
+	case errors.Is(err, gitcheckout.ErrCutOff):
 		return 0, o.explainFailure(err)
-	case errors.Is(err, checkout.ErrNoObject):
+	case errors.Is(err, gitcheckout.ErrNoObject):
 		return 0, fmt.Errorf("%w: %w for the %s %s; fetch the full repository", ErrRepository, err, kind, id)
-	case errors.Is(err, checkout.ErrForged):
+	case errors.Is(err, gitcheckout.ErrForged):
 		return 0, fmt.Errorf("%w: %w", ErrRepository, err)
 	case err != nil:
 		return 0, err

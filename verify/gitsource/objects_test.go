@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/testkit/faults"
 	"gavel/internal/testkit/files"
 )
@@ -42,7 +42,7 @@ func TestAFailureOfTheMachineIsNoMissingCommit(t *testing.T) {
 	}
 	faults.WithoutDescriptors(t, func() {
 		_, unopened := OpenRepository(t.Context(), dir, commit)
-		_, unfound := checkout.FindTag(t.Context(), dir, "v1")
+		_, unfound := gitcheckout.FindTag(t.Context(), dir, "v1")
 		for _, err := range []error{unopened, unfound} {
 			if err == nil || errors.Is(err, ErrRepository) || !strings.Contains(err.Error(), syscall.EMFILE.Error()) {
 				t.Errorf("without descriptors: %v", err)

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/base/machinefault"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -112,7 +112,7 @@ func (m *maker) commit(id string, depth int) (_ subtree, err error) {
 
 // submodule returns the tree of a submodule's commit, from the repository that is checked out at path.
 func (m *maker) submodule(id, path string, depth int) (subtree, error) {
-	top, err := checkout.Git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
+	top, err := gitcheckout.Git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
 	if machinefault.Is(err) {
 		return subtree{}, fmt.Errorf("starting git: %w", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/proof/lineage"
 )
 
@@ -130,7 +130,7 @@ func TestObjectIDs(t *testing.T) {
 		{32, typeBlob, "", "473a0f4c3be8a93681a267e3b1e9a7dcda1185436fe141f7749120a303721813"},
 		{32, typeTree, "", "6ef19b41225c5369f1c104d45d8d85efa9b057b53b14b4b9b939dd74decc5321"},
 	} {
-		h := checkout.NewHash(c.n, c.kind, int64(len(c.content)))
+		h := gitcheckout.NewHash(c.n, c.kind, int64(len(c.content)))
 		h.Write([]byte(c.content))
 		if got := hex.EncodeToString(h.Sum(nil)); got != c.id {
 			t.Errorf("%s of %d bytes: %s, want %s", c.kind, c.n, got, c.id)

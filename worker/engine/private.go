@@ -1,18 +1,18 @@
 package engine
 
 import (
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox/process"
 )
 
 // ViewOf returns the paths in which a node must keep no private file, if its farm uses that kind of sandbox. The sandboxes
 // docker and oci show nothing of the machine, but another worker on it may use the native one.
-func ViewOf(kind string) nodedir.View {
+func ViewOf(kind string) protecteddirs.View {
 	if kind == trialfarm.Sandbox {
-		return nodedir.View{Whole: process.Readable()}
+		return protecteddirs.View{Whole: process.Readable()}
 	}
-	return nodedir.Native()
+	return protecteddirs.Native()
 }
 
 // CheckPrivate returns an error if builds could read one of a worker's directories or files, or its owner's home. An empty

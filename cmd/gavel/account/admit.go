@@ -9,7 +9,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -160,7 +160,7 @@ func parseParty(text string, mayName bool) (party, error) {
 	if mayName && raftfsm.ValidName(word) && !strings.HasSuffix(word, keys.PublicSuffix) {
 		return party{Name: word, Machine: machine}, nil
 	}
-	der, err := books.ReadPublicKey(word)
+	der, err := payments.ReadPublicKey(word)
 	if err != nil {
 		return party{}, cli.Usage("%v", err)
 	}

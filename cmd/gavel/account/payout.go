@@ -15,7 +15,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/shortid"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -144,7 +144,7 @@ func stepPayout(ctx context.Context, term *cli.Terminal, f *client.Farm, own *ga
 	if to == build.PayoutSent && p.State == to.String() {
 		return cli.Refused(fmt.Errorf("payout %s is already marked as sent: check with the bank that it is unpaid before you pay it", p.Reference))
 	}
-	if err := books.Step(ctx, booksOf(f), p, to); err != nil {
+	if err := payments.Step(ctx, booksOf(f), p, to); err != nil {
 		return notRepeated("nothing was changed", err)
 	}
 	p.State, p.Waits = to.String(), ""

@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/logins"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -71,7 +71,7 @@ func (o *owner) withBooks(ctx context.Context, call *connect.Call, do func(*clie
 	return do(f, own)
 }
 
-func booksOf(f *client.Farm) books.Remote { return books.Remote{Client: f.Client} }
+func booksOf(f *client.Farm) payments.Remote { return payments.Remote{Client: f.Client} }
 
 // parseAmount reads credits above 0.
 func parseAmount(text string) (escrow.Credits, error) {
@@ -126,8 +126,8 @@ func (s *spending) spend(ctx context.Context, call *connect.Call, to, amount str
 			}
 		}
 		done := false
-		spender := books.Spender{Farm: booksOf(f), Dir: filepath.Join(string(logins.Keep(f.Cluster())), "unreported")}
-		sent, err := spender.Spend(ctx, order, func(x books.Spent) error {
+		spender := payments.Spender{Farm: booksOf(f), Dir: filepath.Join(string(logins.Keep(f.Cluster())), "unreported")}
+		sent, err := spender.Spend(ctx, order, func(x payments.Spent) error {
 			done = true
 			return s.report(call, x, to)
 		})
@@ -141,7 +141,7 @@ func (s *spending) spend(ctx context.Context, call *connect.Call, to, amount str
 	})
 }
 
-func (s *spending) report(call *connect.Call, x books.Spent, to string) error {
+func (s *spending) report(call *connect.Call, x payments.Spent, to string) error {
 	term := call.Term
 	r := moneyReport{From: x.From, To: to, Amount: int64(x.Amount), Number: x.Number, Before: x.Before}
 	what := fmt.Sprintf("transfer: %s credits from %s to %s", x.Amount, x.From, to)

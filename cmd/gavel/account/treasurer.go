@@ -21,7 +21,7 @@ import (
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/money/bank"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -64,11 +64,11 @@ func asTreasurer(ctx context.Context, call *connect.Call, do func(*client.Farm, 
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(logins.KeyVariable) == "" {
-		call.Key = at.Dir.Key(books.TreasurerName)
+	if _, err := os.Stat(at.Dir.Key(payments.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(logins.KeyVariable) == "" {
+		call.Key = at.Dir.Key(payments.TreasurerName)
 	}
 	return new(owner).withBooks(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
-		if err := books.MustBeTreasurer(own); err != nil {
+		if err := payments.MustBeTreasurer(own); err != nil {
 			return err
 		}
 		return do(f, own)
@@ -92,7 +92,7 @@ If the key has no account yet, it gets one of that --name.`,
 		if err := cli.CheckName("an account", m.Name); err != nil {
 			return err
 		}
-		if m.Key, err = books.ReadPublicKey(call.Args[0]); err != nil {
+		if m.Key, err = payments.ReadPublicKey(call.Args[0]); err != nil {
 			return err
 		}
 		f, err := call.Connect(ctx)
@@ -115,7 +115,7 @@ If the key has no account yet, it gets one of that --name.`,
 		}
 		return err
 	})
-	c.Flags().StringVar(&m.Name, "name", books.TreasurerName, "the `NAME` of the account, if the key has none yet")
+	c.Flags().StringVar(&m.Name, "name", payments.TreasurerName, "the `NAME` of the account, if the key has none yet")
 	return c
 }
 
@@ -188,7 +188,7 @@ later. Correct the name, or book the payment with gavel account deposit.`,
 		}
 		r.asJSON = call.JSON
 		return asTreasurer(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
-			return r.loop(ctx, call.Term, &books.Treasurer{Farm: booksOf(f), Bank: program, Dir: r.misnamedDir(f)})
+			return r.loop(ctx, call.Term, &payments.Treasurer{Farm: booksOf(f), Bank: program, Dir: r.misnamedDir(f)})
 		})
 	})
 	f := c.Flags()
@@ -226,7 +226,7 @@ func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error)
 	return p, err
 }
 
-// misnamedDir returns the directory for books.Treasurer.Dir. A bank's folder has it, so that all its treasurers share it.
+// misnamedDir returns the directory for payments.Treasurer.Dir. A bank's folder has it, so that all its treasurers share it.
 func (r *treasurerRun) misnamedDir(f *client.Farm) string {
 	if r.folder != "" {
 		return bank.Folder{Dir: r.folder}.Misnamed()
@@ -234,10 +234,10 @@ func (r *treasurerRun) misnamedDir(f *client.Farm) string {
 	return filepath.Join(string(logins.Keep(f.Cluster())), "misnamed")
 }
 
-func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Treasurer) error {
+func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *payments.Treasurer) error {
 	for {
 		round, err := t.Round(ctx)
-		fatal := r.once || errors.Is(err, books.ErrNotTreasurer) || errors.Is(err, books.ErrNoMemory)
+		fatal := r.once || errors.Is(err, payments.ErrNotTreasurer) || errors.Is(err, payments.ErrNoMemory)
 		if err != nil && !fatal && ctx.Err() == nil {
 			round.Problems = append(round.Problems, fmt.Errorf("%w. The next round will try again", err))
 		}
@@ -257,7 +257,7 @@ func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Tr
 
 // report prints the events and problems of a round of the treasurer's work, except those that the previous round also
 // had.
-func (r *treasurerRun) report(term *cli.Terminal, round books.Round) error {
+func (r *treasurerRun) report(term *cli.Terminal, round payments.Round) error {
 	was := r.said
 	r.said = map[string]bool{}
 	fresh := func(text string) bool { r.said[text] = true; return !was[text] }
@@ -374,7 +374,7 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 			if err != nil {
 				return err
 			}
-			if m.Paid, m.Strangers, err = books.LostPayouts(text, f.Cluster(), accounts); err != nil {
+			if m.Paid, m.Strangers, err = payments.LostPayouts(text, f.Cluster(), accounts); err != nil {
 				return cli.Usage("%s: %v", args[0], err)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/bazel/bazelcall"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 )
@@ -113,7 +113,7 @@ func (f *runFlags) checkFlags() (tokenclient.Order, error) {
 		return tokenclient.Order{}, cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	}
 	for _, label := range f.accept {
-		if err := gate.CheckAccepted(label); err != nil {
+		if err := resultcheck.CheckAccepted(label); err != nil {
 			return tokenclient.Order{}, cli.Usage("%v", err)
 		}
 	}

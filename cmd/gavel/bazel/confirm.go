@@ -18,7 +18,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/proof/check"
@@ -224,7 +224,7 @@ func (f *confirmFlags) readGraph(from io.Reader) ([]byte, error) {
 		defer file.Close()
 		from = file
 	}
-	text, err := io.ReadAll(io.LimitReader(from, gate.MaxGraphBytes+1))
+	text, err := io.ReadAll(io.LimitReader(from, resultcheck.MaxGraphBytes+1))
 	if err != nil {
 		return nil, cli.Usage("--graph cannot be read: %v", err)
 	}

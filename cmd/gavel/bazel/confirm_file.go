@@ -16,7 +16,7 @@ import (
 	"gavel/api/refusal"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/assurance"
 	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
@@ -55,7 +55,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	}
 	term := cli.NewTerminal(c)
 	request := dossier.Request{File: file, Recoveries: f.recoveries, Lax: f.bar.Lax, Validators: f.bar.Validators}
-	q := proving.Question{Request: check.Request{Request: request, Source: f.source, Job: f.job}, Farm: f.farm, Account: f.key}
+	q := fetchproof.Question{Request: check.Request{Request: request, Source: f.source, Job: f.job}, Farm: f.farm, Account: f.key}
 	farm, g, err := q.Ask(ctx, term)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	if len(r.Repeated) > 0 {
 		// Only the evidence of a new run has its count. The question also brings the index of every coordinator up to date,
 		// and the caches decide by it.
-		again, err := proving.Gather(ctx, farm, q.Request, false)
+		again, err := fetchproof.Gather(ctx, farm, q.Request, false)
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	case r.Confirmed:
 		r.showConfirmed(term, file, judged)
 	case len(failed) == 0:
-		return proving.Show(term, file, judged, false, false)
+		return fetchproof.Show(term, file, judged, false, false)
 	default:
 		r.showFailed(term, file, failed)
 	}
@@ -112,7 +112,7 @@ func (r *fileReport) judge(last *check.Report, failed []StepOutcome) {
 }
 
 // repeatWeak builds the weak steps of a file again, and returns their outcomes.
-func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered) (_ []StepOutcome, err error) {
+func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *fetchproof.Gathered) (_ []StepOutcome, err error) {
 	weak := StepDemand{Validators: int(f.validators)}.Weak(g.Report.Steps)
 	if job := g.Report.Job; job != nil && !job.Logged {
 		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
@@ -131,7 +131,7 @@ func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm 
 // gavel verify --release needs the transparency log to name that CI job. The log does so only for builds that the job
 // itself has submitted, so the job submits the step again. The new run gets at least as many validators as the old one,
 // because proofs use the best confirmed run.
-func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]check.Step, error) {
+func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *fetchproof.Gathered, weak []check.Step) ([]check.Step, error) {
 	account, err := farm.Account(ctx)
 	if err != nil {
 		return nil, refusal.Plain(err)
@@ -147,7 +147,7 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 
 // repeat submits the insufficiently verified steps again, all with the same build settings, and waits for their
 // outcomes.
-func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]StepOutcome, error) {
+func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *fetchproof.Gathered, weak []check.Step) ([]StepOutcome, error) {
 	ordered := uint32(StepDemand{Validators: int(f.validators)}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -16,7 +16,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/internal/base/newfolder"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/display/words"
 	"gavel/internal/project/placeoutputs"
 )
@@ -58,7 +58,7 @@ inputs, with their commands and environment unless those are withheld.`,
 		if err := unverified.check(); err != nil {
 			return err
 		}
-		newfolder.Tidy(to)
+		atomicdir.Tidy(to)
 		others, _ := os.ReadDir(to) // CheckTarget explains an error
 		if to != "" && len(others) == 0 {
 			if err := client.CheckTarget(to); err != nil {

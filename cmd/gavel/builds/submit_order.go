@@ -12,7 +12,7 @@ import (
 	reapi "gavel/api/action"
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/upload"
@@ -55,7 +55,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 		return nil, err
 	}
 	o.Git = f.git
-	if f.git && !checkout.InWorkTree(dir) {
+	if f.git && !gitcheckout.InWorkTree(dir) {
 		return nil, cli.Usage("--git: %s is not in a git repository: leave --git out, and list the files that must not be uploaded in %s", dir, upload.IgnoreName)
 	}
 	o.ValueAtRisk, o.Priority, o.WorthPerMinute = f.valueAtRisk.Asked(), f.priority.Asked(), f.worth.Asked()

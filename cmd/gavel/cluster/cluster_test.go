@@ -14,7 +14,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/raftfsm/build"
 )
 
@@ -35,12 +35,12 @@ func check(t *testing.T, err error) {
 }
 
 func TestKeysAreNeitherReplacedNorGivenANewLog(t *testing.T) {
-	m := founding.Machine{Dir: farmdir.Dir(t.TempDir())}
+	m := newfarm.Machine{Dir: farmdir.Dir(t.TempDir())}
 	found := func(name string) error {
 		_, err := run(t, initCommand(), "--dir", string(m.Dir), "--listen", "127.0.0.1:0", "--name", name)
 		return err
 	}
-	if found(founding.RequesterName) == nil {
+	if found(newfarm.RequesterName) == nil {
 		t.Fatal("a coordinator has the requester's name")
 	}
 	check(t, found("first")) // in what the failed run has left

@@ -10,12 +10,12 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 )
 
 // initCommand returns the command gavel cluster init.
 func initCommand() *cobra.Command {
-	var m founding.Machine
+	var m newfarm.Machine
 	var private, keyless bool
 	c := &cobra.Command{
 		Use:   "init",
@@ -55,7 +55,7 @@ coordinator if its disk is lost.`,
 		}),
 	}
 	machineFlags(c, &m)
-	c.Flags().StringVar(&m.Name, "name", founding.CoordinatorName(1), "the coordinator's `NAME`")
+	c.Flags().StringVar(&m.Name, "name", newfarm.CoordinatorName(1), "the coordinator's `NAME`")
 	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
 	c.Flags().BoolVar(&m.Early, "early", false, "with --private: let Bazel ask for results before others have built them again")
 	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
@@ -65,7 +65,7 @@ coordinator if its disk is lost.`,
 	return c
 }
 
-func machineFlags(c *cobra.Command, m *founding.Machine) {
+func machineFlags(c *cobra.Command, m *newfarm.Machine) {
 	f := c.Flags()
 	connect.AddDirectoryFlag(c, (*string)(&m.Dir), connect.DefaultFarm, "this coordinator's own `DIR`, for its keys, configuration and data")
 	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
@@ -79,6 +79,6 @@ func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: the farm's service if it has one, else DIR/store, mirrored to the other coordinators)")
 }
 
-func sayStart(term *cli.Terminal, m *founding.Machine) {
+func sayStart(term *cli.Terminal, m *newfarm.Machine) {
 	term.Say("start it with: gavel coordinator --config %s", shellquote.Join(m.ConfigFile()))
 }

@@ -25,7 +25,7 @@ import (
 	"gavel/coordinator/members"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -77,14 +77,14 @@ The coordinator follows the farm's retention. Its flags can only lengthen that.`
 }
 
 // Join does what gavel cluster join does, for a caller that then starts the coordinator.
-func Join(ctx context.Context, term *cli.Terminal, m founding.Machine, v *invitation.Invitation) error {
+func Join(ctx context.Context, term *cli.Terminal, m newfarm.Machine, v *invitation.Invitation) error {
 	n := newcomer{Machine: m, invited: v}
 	return n.join(ctx, term)
 }
 
 // newcomer is a coordinator that is joining a cluster.
 type newcomer struct {
-	founding.Machine
+	newfarm.Machine
 	invited *invitation.Invitation
 	key     *keys.Signer
 	sealKey *seal.PrivateKey
@@ -98,7 +98,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &logins.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}, NoProxy: true}, n.Dir.Key(founding.MachineNode))
+	f, err := client.ConnectAt(ctx, &logins.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}, NoProxy: true}, n.Dir.Key(newfarm.MachineNode))
 	if err != nil {
 		return err
 	}
@@ -182,11 +182,11 @@ func (n *newcomer) writeStartFiles(ctx context.Context, f *client.Farm, info *ga
 		return err
 	}
 	if n.invited.Recovery != (build.ID{}) { // the client has checked the chain, and Take refuses a recovery
-		if err := errors.Join(members.WriteChain(n.Dir.Node(founding.MachineNode), f.Rosters()), recoveryids.Accept(string(n.Dir), n.invited.Recovery)); err != nil {
+		if err := errors.Join(members.WriteChain(n.Dir.Node(newfarm.MachineNode), f.Rosters()), recoveryids.Accept(string(n.Dir), n.invited.Recovery)); err != nil {
 			return err
 		}
 	}
-	chain, err := members.OpenChain(n.Dir.Node(founding.MachineNode), g)
+	chain, err := members.OpenChain(n.Dir.Node(newfarm.MachineNode), g)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/retry"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/kube"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
@@ -199,7 +199,7 @@ func (p *pod) isFormerSelf(ctx context.Context, n *gavelv1.NodeStatus) bool {
 	if n.Name != p.Name || stands(n, raftfsm.StandingRemoving) || stands(n, raftfsm.StandingLeaving) {
 		return false
 	}
-	own, err := keys.Load(ctx, p.Dir.Key(founding.MachineNode))
+	own, err := keys.Load(ctx, p.Dir.Key(newfarm.MachineNode))
 	return err != nil || !slices.Equal(own.ID[:], n.Id)
 }
 

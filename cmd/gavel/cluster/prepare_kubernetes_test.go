@@ -11,7 +11,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/kube/kubetest"
 )
 
@@ -30,7 +30,7 @@ func podPath(number int) string { return fmt.Sprint("pods/gavel-coordinator-", n
 // emptyPod returns a pod with an empty volume. No name of another pod resolves.
 func emptyPod(t *testing.T, api *kubetest.Server, number int) *pod {
 	name := fmt.Sprint("gavel-coordinator-", number)
-	machine := founding.Machine{Dir: farmdir.Dir(t.TempDir()), Name: name, Listen: "127.0.0.1:0", Advertise: name + ".invalid"}
+	machine := newfarm.Machine{Dir: farmdir.Dir(t.TempDir()), Name: name, Listen: "127.0.0.1:0", Advertise: name + ".invalid"}
 	return &pod{
 		preparer: &preparer{newcomer: newcomer{Machine: machine}, founder: "gavel-coordinator-0", private: true},
 		release:  api.Release,

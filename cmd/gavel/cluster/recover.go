@@ -25,7 +25,7 @@ import (
 	"gavel/internal/base/plural"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/logins"
 	"gavel/internal/recovery"
 	"gavel/raftfsm/build"
@@ -39,7 +39,7 @@ type common struct {
 	log         string // a newer export of the log
 	asJSON      bool
 	restored    bool                    // from a backup
-	up          *founding.Settings      // nil unless the farm is one of gavel up
+	up          *newfarm.Settings       // nil unless the farm is one of gavel up
 	commands    recovery.CompareOptions // for the commands that the report prints; set by plan
 }
 
@@ -120,10 +120,10 @@ func (o *common) write(p *recovery.Plan) error {
 	}
 	err := recoveryids.Accept(string(o.dir), p.Recovery)
 	for i := 1; o.up != nil && i <= o.up.Workers; i++ {
-		err = errors.Join(err, recoveryids.Accept(o.dir.Node(founding.WorkerName(i)), p.Recovery))
+		err = errors.Join(err, recoveryids.Accept(o.dir.Node(newfarm.WorkerName(i)), p.Recovery))
 	}
 	for i := 1; o.up != nil && i <= o.up.Coordinators; i++ {
-		if name := founding.CoordinatorName(i); name != p.Coordinator {
+		if name := newfarm.CoordinatorName(i); name != p.Coordinator {
 			err = errors.Join(err, coordinator.MarkRemoved(o.dir.Node(name)))
 		}
 	}
@@ -242,17 +242,17 @@ says which coordinator goes on.`,
 }
 
 func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *recovery.Survivor, err error) {
-	if o.up, err = founding.ReadSettings(o.dir); err != nil {
+	if o.up, err = newfarm.ReadSettings(o.dir); err != nil {
 		return nil, err
 	}
 	switch {
 	case config != "":
 	case o.up == nil:
-		config = (&founding.Machine{Dir: o.dir}).ConfigFile()
+		config = (&newfarm.Machine{Dir: o.dir}).ConfigFile()
 	case name == "":
-		return nil, fmt.Errorf("the coordinator's name is missing: say which coordinator in %s will continue the farm, such as %s", o.dir, founding.CoordinatorName(1))
+		return nil, fmt.Errorf("the coordinator's name is missing: say which coordinator in %s will continue the farm, such as %s", o.dir, newfarm.CoordinatorName(1))
 	default:
-		config = filepath.Join(o.dir.Node(name), founding.ConfigName(name))
+		config = filepath.Join(o.dir.Node(name), newfarm.ConfigName(name))
 	}
 	c, err := coordinator.LoadConfig(config)
 	if err != nil {

@@ -21,9 +21,9 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/backup"
 	"gavel/internal/recovery"
 )
@@ -70,7 +70,7 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
 				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --farm", r.dir))
 			}
-			if err := nodedir.Native().Check([]string{string(r.dir)}); err != nil {
+			if err := protecteddirs.Native().Check([]string{string(r.dir)}); err != nil {
 				return cli.Refused(fmt.Errorf("nothing was done, because %w", err))
 			}
 			existed := isDir(string(r.dir))
@@ -151,7 +151,7 @@ func (r *restoration) restore(ctx context.Context, in source) (*recovery.Report,
 		return nil, err
 	}
 	if r.up == nil {
-		c.Key = r.dir.Key(founding.MachineNode) // LoadConfig takes a key that is not there yet for a URI
+		c.Key = r.dir.Key(newfarm.MachineNode) // LoadConfig takes a key that is not there yet for a URI
 	}
 	s, err := recovery.Restore(ctx, string(r.dir), head, &c)
 	if err != nil {
@@ -163,7 +163,7 @@ func (r *restoration) restore(ctx context.Context, in source) (*recovery.Report,
 		return nil, cli.Refused(err)
 	}
 	for _, step := range []func() error{
-		func() error { return r.write(p) }, func() error { return dataformat.Mark(string(r.dir)) }, func() error { return nodedir.HideFromGit(string(r.dir)) },
+		func() error { return r.write(p) }, func() error { return dataformat.Mark(string(r.dir)) }, func() error { return protecteddirs.HideFromGit(string(r.dir)) },
 		func() error { return os.Chmod(r.dir.Genesis(), 0o644) }, r.sync, ctx.Err, complete,
 	} {
 		if err := step(); err != nil {
@@ -195,7 +195,7 @@ func (r *restoration) configureMachine(h *backup.Head) (path string, complete fu
 	if h.Service != "" && !remote.Is(h.Service) { // the backup's files would be moved there
 		return "", nil, fmt.Errorf("%w: its storage service is %q, which is a directory and not a service address", backup.ErrDamaged, h.Service)
 	}
-	m := &founding.Machine{Dir: r.dir, Name: cmp.Or(r.name, r.former.Name), Listen: cmp.Or(r.listen, "0.0.0.0:7300"), Advertise: r.advertise, Store: h.Service}
+	m := &newfarm.Machine{Dir: r.dir, Name: cmp.Or(r.name, r.former.Name), Listen: cmp.Or(r.listen, "0.0.0.0:7300"), Advertise: r.advertise, Store: h.Service}
 	c, err := m.Config()
 	if err != nil {
 		return "", nil, err
@@ -230,11 +230,11 @@ func (r *restoration) configureMachine(h *backup.Head) (path string, complete fu
 // configureUpFarm writes the configuration of a restored farm of gavel up, in which the first coordinator continues. It returns
 // the path of that coordinator's configuration, and a function that moves up.json to its final place.
 func (r *restoration) configureUpFarm(*backup.Head) (path string, complete func() error, _ error) {
-	s, name := r.up, founding.CoordinatorName(1)
+	s, name := r.up, newfarm.CoordinatorName(1)
 	if r.advertise != "" || r.name != "" {
 		return "", nil, cli.Refused(errors.New("--advertise and --name cannot be used with a farm that gavel up made"))
 	}
-	if err := s.Resume(r.dir, &founding.Settings{Listen: r.listen}, func(flag string) bool { return flag == "listen" && r.listen != "" }); err != nil {
+	if err := s.Resume(r.dir, &newfarm.Settings{Listen: r.listen}, func(flag string) bool { return flag == "listen" && r.listen != "" }); err != nil {
 		return "", nil, err
 	}
 	if r.listen != "" { // also if it is the same with port 0
@@ -244,6 +244,6 @@ func (r *restoration) configureUpFarm(*backup.Head) (path string, complete func(
 		return "", nil, err
 	}
 	complete = func() error { return os.Rename(r.dir.Node(backup.Settings), r.dir.Settings()) }
-	return filepath.Join(r.dir.Node(name), founding.ConfigName(name)), complete,
-		errors.Join(farmdir.WriteJSON(r.dir.Node(backup.Settings), s), founding.WriteConfigs(r.dir, s), founding.WriteFarmFile(r.dir, s, nil))
+	return filepath.Join(r.dir.Node(name), newfarm.ConfigName(name)), complete,
+		errors.Join(farmdir.WriteJSON(r.dir.Node(backup.Settings), s), newfarm.WriteConfigs(r.dir, s), newfarm.WriteFarmFile(r.dir, s, nil))
 }

@@ -21,7 +21,7 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -265,13 +265,13 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := &founding.Settings{Coordinators: 2, Workers: 1, Listen: "127.0.0.1:0", Mirror: true}
+	s := &newfarm.Settings{Coordinators: 2, Workers: 1, Listen: "127.0.0.1:0", Mirror: true}
 	must(os.Mkdir("farm", 0o755))
 	must(s.ChoosePorts())
-	must(founding.CreateFarm("farm", s))
+	must(newfarm.CreateFarm("farm", s))
 	must(farmdir.WriteJSON("farm/up.json", s))
-	must(founding.WriteConfigs("farm", s))
-	must(founding.WriteFarmFile("farm", s, []farmdir.Node{{Name: "coordinator-2", Role: "coordinator"}}))
+	must(newfarm.WriteConfigs("farm", s))
+	must(newfarm.WriteFarmFile("farm", s, []farmdir.Node{{Name: "coordinator-2", Role: "coordinator"}}))
 	must(os.Mkdir("farm/coordinator-2/tlog", 0o755))
 	must(os.WriteFile("farm/coordinator-2/tlog/checkpoint", []byte("of a newer format"), 0o644))
 	if code, _, said := farmtest.Call(t.Context(), "cluster", "init", "--dir", "machine", "--listen", "127.0.0.1:0", "--store", "elsewhere"); code != client.ExitDone {

@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmfiles"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/userinputtest"
@@ -87,16 +87,16 @@ func TestFarmFilesAsPeopleSaveThem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	userinputtest.Hold(t, userinputtest.JSONWays(sample(dir.Settings())), func(raw []byte) (*founding.Settings, error) {
+	userinputtest.Hold(t, userinputtest.JSONWays(sample(dir.Settings())), func(raw []byte) (*newfarm.Settings, error) {
 		save(dir.Settings(), raw)
-		return founding.ReadSettings(dir)
+		return newfarm.ReadSettings(dir)
 	})
 	userinputtest.Hold(t, userinputtest.JSONWays(sample(dir.File())), func(raw []byte) (*farmdir.File, error) {
 		save(dir.File(), raw)
 		return dir.Read()
 	})
 	save(dir.Settings(), []byte(`{"coordinators":1,"of a later version":[{}],"workers":2}`))
-	if s, err := founding.ReadSettings(dir); err != nil || s.Workers != 2 {
+	if s, err := newfarm.ReadSettings(dir); err != nil || s.Workers != 2 {
 		t.Errorf("settings of a later version: %+v, %v", s, err)
 	}
 }

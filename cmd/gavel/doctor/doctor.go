@@ -21,9 +21,9 @@ import (
 	"gavel/internal/base/sandboxnote"
 	"gavel/internal/base/userinput"
 	"gavel/internal/base/userns"
+	"gavel/internal/installedtools"
 	"gavel/internal/node/diskprobe"
 	"gavel/internal/protocol/trialfarm"
-	"gavel/internal/toolclass"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
@@ -161,7 +161,7 @@ func (r *report) predictWork(ctx context.Context, f *client.Farm) error {
 		return err
 	}
 	self, _ := f.Account(ctx) // without an account the machine counts as a newcomer
-	r.Work, err = toolclass.Foretell(ctx, f, client.Worker{ID: fmt.Sprintf("%x", self), Class: class})
+	r.Work, err = installedtools.Foretell(ctx, f, client.Worker{ID: fmt.Sprintf("%x", self), Class: class})
 	return err
 }
 

@@ -19,7 +19,7 @@ import (
 	"gavel/worker/engine"
 )
 
-// trialPrefix is the name prefix of the temporary directory for a sandbox test. founding.CheckNew tolerates such a
+// trialPrefix is the name prefix of the temporary directory for a sandbox test. newfarm.CheckNew tolerates such a
 // directory in a new farm's directory.
 const trialPrefix = ".gavel-doctor-"
 

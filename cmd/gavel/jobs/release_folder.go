@@ -13,9 +13,9 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/proving"
-	"gavel/internal/base/checkout"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
@@ -80,7 +80,7 @@ func (r *run) writeFolder(ctx context.Context, dir string, layout []verifying.Pl
 	defer root.Close()
 	own := map[string][]byte{verifying.SumsName: verifying.Sums(layout)}
 	maps.Copy(own, signed)
-	if checkout.InWorkTree(dir) {
+	if gitcheckout.InWorkTree(dir) {
 		for _, name := range comparefolder.IgnoreNames {
 			own[name] = []byte(comparefolder.IgnoreAll)
 		}
@@ -107,7 +107,7 @@ func (r *run) writeFolder(ctx context.Context, dir string, layout []verifying.Pl
 		}
 		p.Release.Attached = append(p.Release.Attached, lineage.Attached{Name: name, SHA256: sum})
 	}
-	_, err = proving.Write(filepath.Join(dir, verifying.ProofName), p, durable.Ordinary)
+	_, err = fetchproof.Write(filepath.Join(dir, verifying.ProofName), p, durable.Ordinary)
 	return err
 }
 

@@ -17,9 +17,9 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/newfolder"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/display/words"
 	"gavel/internal/project/detect"
@@ -33,7 +33,7 @@ import (
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // ReleaseResult is what gavel release and gavel rebuild --farm have written.
@@ -65,7 +65,7 @@ func (rel *release) checkFolder() error {
 
 // checkWritable refuses a folder that cannot be written, before the jobs cost time and money. It leaves nothing behind.
 func (rel *release) checkWritable() error {
-	probe, err := os.MkdirTemp(newfolder.NearestExisting(rel.folder), ".gavel-")
+	probe, err := os.MkdirTemp(atomicdir.NearestExisting(rel.folder), ".gavel-")
 	if err != nil {
 		return cli.Refused(fmt.Errorf("%s cannot be written, so nothing was built: %w. Choose another directory with -o", rel.folder, cmp.Or(errors.Unwrap(err), err)))
 	}
@@ -105,10 +105,10 @@ func (r *run) publish(ctx context.Context) error {
 	}
 	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm, Files: rel.report.Release.Files}
 	if rel.first == nil {
-		err = newfolder.Write(rel.folder, func(dir string) error { return r.writeFolder(ctx, dir, layout, signed, p) })
+		err = atomicdir.Write(rel.folder, func(dir string) error { return r.writeFolder(ctx, dir, layout, signed, p) })
 	} else if err = os.MkdirAll(rel.folder, 0o777); err == nil {
 		result.Proof = filepath.Join(rel.folder, fmt.Sprintf("release-%.12s.proof", farm))
-		_, err = proving.Write(result.Proof, p, durable.Ordinary)
+		_, err = fetchproof.Write(result.Proof, p, durable.Ordinary)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was written to %s: %w", rel.folder, err)
@@ -203,7 +203,7 @@ func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, err := evidence.ReadUnverifiedStatus(p.Status) // the log has the record's digest, and the check compares it
+	status, err := logleaves.ReadUnverifiedStatus(p.Status) // the log has the record's digest, and the check compares it
 	if err != nil {
 		return nil, err
 	}

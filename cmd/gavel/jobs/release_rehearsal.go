@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/upload"
@@ -24,7 +24,7 @@ import (
 // function after the run.
 func (r *run) rehearse(ctx context.Context) (done func()) {
 	top := jobfile.Top(r.file)
-	if !r.releases || !checkout.InWorkTree(top) {
+	if !r.releases || !gitcheckout.InWorkTree(top) {
 		return func() {}
 	}
 	lacking, err := r.uncommitted(ctx)
@@ -106,7 +106,7 @@ func (t *task) changedFiles(ctx context.Context) ([]string, error) {
 }
 
 func statusOf(ctx context.Context, dir string, pathspecs ...string) ([]string, error) {
-	lines, err := checkout.Status(ctx, dir, append([]string{"--untracked-files=normal", "--"}, pathspecs...)...)
+	lines, err := gitcheckout.Status(ctx, dir, append([]string{"--untracked-files=normal", "--"}, pathspecs...)...)
 	for i, line := range lines {
 		lines[i] = line[min(len(line), len("XY ")):]
 	}
@@ -127,7 +127,7 @@ func askedFiles(ctx context.Context, dir string) (asked []string, _ error) {
 	if len(asked) == 0 {
 		return nil, nil
 	}
-	c, err := checkout.Open(ctx, dir)
+	c, err := gitcheckout.Open(ctx, dir)
 	return slices.DeleteFunc(asked, func(p string) bool {
 		f, _ := c.Lookup(p)
 		return f.Tracked

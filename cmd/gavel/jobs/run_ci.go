@@ -18,10 +18,10 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
-	"gavel/internal/base/checkout"
+	"gavel/cmd/gavel/fetchproof"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/newfolder"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
@@ -44,7 +44,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	}
 	steps, err := gather.Known(ctx, &lineageclient.Farm{Client: t.farm.Client}, builds)
 	if err == nil {
-		err = proving.StepsOf(t.farm).AddImages(ctx, steps)
+		err = fetchproof.StepsOf(t.farm).AddImages(ctx, steps)
 	}
 	if err != nil {
 		return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
@@ -73,11 +73,11 @@ func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps 
 		}
 	}
 	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
-	return newfolder.Replace(to, func(dir string) error { // a cached build has been saved before
+	return atomicdir.Replace(to, func(dir string) error { // a cached build has been saved before
 		if err := os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))); err != nil {
 			return err
 		}
-		_, err := proving.Write(filepath.Join(dir, lineage.GraphFile), steps, durable.Ordinary)
+		_, err := fetchproof.Write(filepath.Join(dir, lineage.GraphFile), steps, durable.Ordinary)
 		return err
 	})
 }
@@ -100,7 +100,7 @@ func (r *run) saveProof(ctx context.Context, t *task, id build.ID, steps *lineag
 	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
 		return err
 	}
-	_, err = proving.Write(to, p, durable.Ordinary)
+	_, err = fetchproof.Write(to, p, durable.Ordinary)
 	return err
 }
 
@@ -157,7 +157,7 @@ func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
 			continue
 		}
 		seen[t.order.Dir] = true
-		if !checkout.InWorkTree(t.order.Dir) {
+		if !gitcheckout.InWorkTree(t.order.Dir) {
 			return t.order.Dir + " is in no git repository"
 		}
 		lines, err := t.changedFiles(ctx)

@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/display"
 )
@@ -33,9 +33,9 @@ type subject struct {
 
 // readSubject returns the run's subject. Call it when the run begins, because the user may then switch to another commit.
 func (r *run) readSubject(ctx context.Context) subject {
-	var head checkout.Head
+	var head gitcheckout.Head
 	if r.top != "" {
-		head = checkout.ReadHead(ctx, r.top)
+		head = gitcheckout.ReadHead(ctx, r.top)
 	}
 	of := subject{
 		command: strings.Join(append([]string{"run"}, r.asked...), " "),

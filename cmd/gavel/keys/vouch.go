@@ -20,7 +20,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
-	"gavel/internal/money/books"
+	"gavel/internal/money/payments"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -56,7 +56,7 @@ Only the old key restores older backups, so take a new backup afterwards.`,
 		if !build.ValidReason(reason) || reason != "" && len(call.Args) > 1 {
 			return cli.Usage("--reason is allowed only in the first step, and must be one line of at most %d bytes", build.MaxReasonBytes)
 		}
-		if p.NewKey, err = books.ReadPublicKey(call.Args[0]); err != nil {
+		if p.NewKey, err = payments.ReadPublicKey(call.Args[0]); err != nil {
 			return err
 		}
 		if len(call.Args) == 1 {

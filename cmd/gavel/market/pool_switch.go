@@ -12,8 +12,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
+	"gavel/internal/installedtools"
 	"gavel/internal/protocol/buildsize"
-	"gavel/internal/toolclass"
 	"gavel/raftfsm/build"
 )
 
@@ -75,7 +75,7 @@ func predict(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to
 			noteArchitectures(buildsize.Rules(pool), workers)
 		}
 	}
-	return workers, said, toolclass.NoteLosers(info, to, workers)
+	return workers, said, installedtools.NoteLosers(info, to, workers)
 }
 
 // noteArchitectures marks the workers that would run no images once a pool has one architecture: that of most of its

@@ -19,7 +19,7 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/farmdir"
@@ -27,7 +27,7 @@ import (
 	"gavel/internal/proof/logarchive"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -159,7 +159,7 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 // auditSource sets the log that r audits: that of --url or --dir if one is given, and otherwise that of the selected
 // farm.
 func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err error) {
-	if r.Cluster, err = proving.WholeCluster(r.Cluster, farm); err != nil {
+	if r.Cluster, err = fetchproof.WholeCluster(r.Cluster, farm); err != nil {
 		return err
 	}
 	r.Recoveries = append(r.Recoveries, recoveryids.Accepted()...)
@@ -207,7 +207,7 @@ func namedFarms(ctx context.Context, r *audit.Request) []dossier.ID {
 	}
 	var named dossier.Request
 	logins.ReadTrust(&named, "")
-	proving.TrustFarmHere(ctx, &named, "")
+	fetchproof.TrustFarmHere(ctx, &named, "")
 	return slices.Concat(named.Known, named.Own)
 }
 
@@ -228,7 +228,7 @@ func checkCopy(dir string) error {
 
 // holdsLog reports whether a directory may have a log's genesis or checkpoint.
 func holdsLog(dir string) bool {
-	return slices.ContainsFunc([]string{evidence.GenesisPath, tlog.CheckpointPath}, func(name string) bool {
+	return slices.ContainsFunc([]string{logleaves.GenesisPath, tlog.CheckpointPath}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 	})

@@ -17,7 +17,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/shortid"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
@@ -25,7 +25,7 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -117,7 +117,7 @@ func (f *challengeFlags) run(ctx context.Context, call *connect.Call, path strin
 	if !build.ValidReason(f.reason) {
 		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
-	path, err := proving.WholePath(path)
+	path, err := fetchproof.WholePath(path)
 	if err != nil {
 		return err
 	}
@@ -319,7 +319,7 @@ func loggedSummary(ctx context.Context, log tlog.Source, id build.ID) ([]byte, e
 	if log == nil {
 		return nil, errNoLog
 	}
-	raw, err := log.Read(ctx, evidence.SummaryPath(id), maxStatementBytes)
+	raw, err := log.Read(ctx, logleaves.SummaryPath(id), maxStatementBytes)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the verification summary of build %x from the log: %w", id, err)
 	}
@@ -339,7 +339,7 @@ func (f *challengeFlags) findTranscript(ctx context.Context, log tlog.Source, pa
 	if log == nil {
 		return nil, errNoLog
 	}
-	raw, err := log.Read(ctx, evidence.TranscriptPath(digest), build.MaxTranscriptBytes)
+	raw, err := log.Read(ctx, logleaves.TranscriptPath(digest), build.MaxTranscriptBytes)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the transcript from the log: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/display/words"
@@ -26,7 +26,7 @@ import (
 
 // proveSettings are the flags of gavel prove.
 type proveSettings struct {
-	proving.Question
+	fetchproof.Question
 	to, provenance             string
 	statement, verbose, asJSON bool
 }
@@ -85,7 +85,7 @@ Exit status:
 	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
 	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
-	proving.BarFlags(f, &s.Request.Request)
+	fetchproof.BarFlags(f, &s.Request.Request)
 	f.Var(recoveryids.Flag{IDs: &s.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
 	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")
@@ -114,11 +114,11 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	} else if err := s.write(t, g); err != nil {
 		return err
 	}
-	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
+	return fetchproof.Show(t, s.File, g.Report, s.verbose, s.asJSON)
 }
 
 // write writes the proof of a verified file, and the provenance that --provenance asks for.
-func (s *proveSettings) write(t *cli.Terminal, g *proving.Gathered) error {
+func (s *proveSettings) write(t *cli.Terminal, g *fetchproof.Gathered) error {
 	if s.provenance != "" {
 		if len(g.Proof.Provenance) == 0 {
 			return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm returned no provenance, so nothing was written")}
@@ -128,7 +128,7 @@ func (s *proveSettings) write(t *cli.Terminal, g *proving.Gathered) error {
 		}
 		t.Say("wrote %s, the file's SLSA provenance", s.provenance)
 	}
-	size, err := proving.Write(s.to, g.Proof, durable.Ordinary)
+	size, err := fetchproof.Write(s.to, g.Proof, durable.Ordinary)
 	if err != nil {
 		return cli.Refused(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/repeatedflag"
 	"gavel/internal/logins"
@@ -160,7 +160,7 @@ Exit status, with the verdict of --json:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			var err error
-			if s.request.Cluster, err = proving.WholeCluster(s.request.Cluster, s.invoice.farm); err != nil {
+			if s.request.Cluster, err = fetchproof.WholeCluster(s.request.Cluster, s.invoice.farm); err != nil {
 				return err
 			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
@@ -176,7 +176,7 @@ Exit status, with the verdict of --json:
 			if len(s.proofs) > 1 {
 				return cli.Usage("several proofs need --release TAG")
 			}
-			if proving.NamesBuild(args[0]) {
+			if fetchproof.NamesBuild(args[0]) {
 				return s.verifyBuild(ctx, c, args[0], args[1:])
 			}
 			if len(args) == 1 {
@@ -188,12 +188,12 @@ Exit status, with the verdict of --json:
 			if IsProof(args[0]) {
 				return misplaced(args[0])
 			}
-			if s.request.Bundle, err = proving.WholePath(args[0]); err != nil {
+			if s.request.Bundle, err = fetchproof.WholePath(args[0]); err != nil {
 				return err
 			}
 			s.request.File = args[1]
 			s.invoice.log.Recoveries = s.request.Recoveries
-			proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
+			fetchproof.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 			if v, err := s.readInvoice(c, args[0]); err != nil {
 				return err
 			} else if v != nil {
@@ -207,7 +207,7 @@ Exit status, with the verdict of --json:
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
 	f.BoolVar(&s.online, "online", false, "for a release: fail if the farm's log gives no recent list of withdrawals and revoked keys; --online=false asks no log")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
-	proving.BarFlags(f, &s.request)
+	fetchproof.BarFlags(f, &s.request)
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust; it is in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
@@ -241,10 +241,10 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 }
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
-func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
+func (s *verifySettings) check(ctx context.Context, name string) (*fetchproof.Bundle, error) {
 	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job, AllOutputs: s.outputs}).CheckBundle(ctx, s.today)
 	if err != nil {
-		return nil, proving.Usage(err)
+		return nil, fetchproof.Usage(err)
 	}
 	if s.build != "" && report.Build != s.build && (report.Genuine() || report.Build != "") {
 		report.Fail("the attestations are not of build %s: their summary names build %q", s.build, report.Build)
@@ -257,7 +257,7 @@ func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundl
 		before = at
 	}
 	err = openWithheld(report, s.open)
-	return &proving.Bundle{Report: report, Request: &s.request, Name: name, Opened: report.Proven[before:]}, err
+	return &fetchproof.Bundle{Report: report, Request: &s.request, Name: name, Opened: report.Proven[before:]}, err
 }
 
 // refuseAddress returns a usage error if a check that asks no farm has an address in --farm. Only a directory names a farm.

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/display/words"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
@@ -26,7 +26,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	}
 	t, account := cli.NewTerminal(c), s.request.Key
 	s.request.Key = ""
-	n, err := proving.Summary(ctx, t, &s.request, s.invoice.farm, account, id, len(files) > 0)
+	n, err := fetchproof.Summary(ctx, t, &s.request, s.invoice.farm, account, id, len(files) > 0)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 
 // checkOutputs downloads and verifies all outputs of a build, and returns the check with the worst result. For a build
 // without outputs it verifies the manifest, which the summary then covers.
-func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir string) (weakest *proving.Bundle, err error) {
+func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, dir string) (weakest *fetchproof.Bundle, err error) {
 	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
 	if len(outputs) == 0 {
 		s.request.File = filepath.Join(filepath.Dir(s.request.Bundle), dossier.FileManifest)
@@ -104,7 +104,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 
 // weaker reports whether file a is less well verified than file b. An unconfirmed file is weaker than a confirmed one.
 // Otherwise the file for which fewer machines vouch is weaker.
-func weaker(a, b *proving.Bundle) bool {
+func weaker(a, b *fetchproof.Bundle) bool {
 	if a.Verified() != b.Verified() {
 		return b.Verified()
 	}

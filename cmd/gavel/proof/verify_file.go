@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
@@ -34,7 +34,7 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 		if err := s.refuseAddress(); err != nil {
 			return err
 		}
-		proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
+		fetchproof.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 	}
 	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.source, Job: s.job}
 	r.File, r.Key = file, ""
@@ -46,16 +46,16 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 		report, err = s.ask(ctx, t, r)
 	}
 	if err != nil {
-		return proving.Usage(err)
+		return fetchproof.Usage(err)
 	}
 	report.InRelease = report.InRelease || verifying.InFolder(file)
-	return proving.Show(t, file, report, s.verbose, s.asJSON)
+	return fetchproof.Show(t, file, report, s.verbose, s.asJSON)
 }
 
 // ask fetches a file's proof from the farm and checks it. If there is no proof and the file itself is a proof or is
 // named like a bundle, it returns a usage error, because the user probably left out the file to check.
 func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Request) (*check.Report, error) {
-	q := proving.Question{
+	q := fetchproof.Question{
 		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",
 		Advice: "To verify without a farm, give --proof PROOF, or BUNDLE FILE. For a file of a release, download release.proof into its directory",
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/shortid"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
@@ -145,7 +145,7 @@ func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
 func (s *verifySettings) showInvoice(t *cli.Terminal, r invoiceReport) (err error) {
 	r.Verified = r.Verdict == requirement.Verified
 	if !r.Verified {
-		err = proving.NotVerified(r.Verdict, []string{r.Failure})
+		err = fetchproof.NotVerified(r.Verdict, []string{r.Failure})
 	}
 	switch {
 	case s.asJSON:

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proving"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/proof/check"
@@ -38,7 +38,7 @@ func (f ProofsFlag) Set(path string) error {
 // isDownload reports whether a file should be verified as part of a downloaded release. That is the case if a release's
 // proof lies beside it, and no flag or configured farm selects another check.
 func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
-	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || proving.NamesBuild(file) || IsProof(file) {
+	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || fetchproof.NamesBuild(file) || IsProof(file) {
 		return false
 	}
 	_, unnamed := logins.Locate("")
@@ -59,7 +59,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	if err := s.refuseAddress(); err != nil {
 		return err
 	}
-	proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
+	fetchproof.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 	r := verifying.Request{Request: s.request, Tag: s.release, ByName: s.release == "", Source: s.source, Proofs: s.proofs, Online: s.online}
 	r.File = args[0]
 	r.Offline = c.Flags().Changed("online") && !s.online
@@ -67,26 +67,26 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 		return cli.Usage("%w", err)
 	}
 	if byWorkflow, err := r.ByWorkflow(); err != nil {
-		return proving.Usage(err)
+		return fetchproof.Usage(err)
 	} else if byWorkflow && !verifying.IsFolder(r.File) {
 		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
 	}
 	checked, err := r.Check(ctx)
 	if none, ok := errors.AsType[*verifying.NoCloneError](err); ok {
-		return cli.Refused(proving.AdviseClone(none, r.File))
+		return cli.Refused(fetchproof.AdviseClone(none, r.File))
 	}
 	switch {
 	case errors.Is(err, recipe.ErrNoRelease):
-		return proving.Show(cli.NewTerminal(c), r.File, &check.Report{Failures: []string{err.Error()}}, s.verbose, s.asJSON)
+		return fetchproof.Show(cli.NewTerminal(c), r.File, &check.Report{Failures: []string{err.Error()}}, s.verbose, s.asJSON)
 	case errors.Is(err, verifying.ErrOffline):
 		return &cli.Exit{Code: client.ExitNoFarm, Err: err}
 	case errors.As(err, new(*dossier.BadRequest)):
-		return proving.Usage(err)
+		return fetchproof.Usage(err)
 	case err != nil:
 		return cli.Refused(err)
 	}
 	checked.Close()
-	return proving.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)
+	return fetchproof.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)
 }
 
 // verifyWorkflow verifies that a file was received by a CI job of the workflow that the policy names, in a run for the
@@ -102,7 +102,7 @@ func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, fi
 	r.File = file
 	report, err := r.Check(ctx)
 	if err != nil {
-		return proving.Usage(err)
+		return fetchproof.Usage(err)
 	}
-	return proving.Show(t, report.OfTag(file), report, s.verbose, s.asJSON)
+	return fetchproof.Show(t, report.OfTag(file), report, s.verbose, s.asJSON)
 }

@@ -21,8 +21,8 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/fetchproof"
 	"gavel/cmd/gavel/proof"
-	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
@@ -266,13 +266,13 @@ Exit status:
 			} else if f.release.Source != "" || len(f.release.Proofs) > 0 {
 				return cli.Usage("--source and --proof need a release's FOLDER, or --release TAG")
 			}
-			if proving.NamesBuild(args[0]) {
+			if fetchproof.NamesBuild(args[0]) {
 				return rebuildBuild(ctx, cli.NewTerminal(c), f, args[0])
 			}
 			if f.farm != "" {
 				return cli.Usage("--farm needs a build id, and %s is not one: leave --farm out for a BUNDLE", args[0])
 			}
-			bundle, err := proving.WholePath(args[0])
+			bundle, err := fetchproof.WholePath(args[0])
 			if err != nil {
 				return err
 			}
@@ -299,7 +299,7 @@ Exit status:
 
 // rebuildJob repeats a job's last build.
 func rebuildJob(ctx context.Context, term *cli.Terminal, f *rebuildFlags, job string) error {
-	ids, err := connect.BuildIDs(ctx, term, f.farm, f.key, proving.NamesBuild, job)
+	ids, err := connect.BuildIDs(ctx, term, f.farm, f.key, fetchproof.NamesBuild, job)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}
@@ -312,7 +312,7 @@ func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id s
 	if err != nil {
 		return err
 	}
-	n, err := proving.Find(ctx, at, f.key, id)
+	n, err := fetchproof.Find(ctx, at, f.key, id)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}

@@ -21,7 +21,7 @@ import (
 	"gavel/cmd/gavel/doctor"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -225,7 +225,7 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	if err != nil {
 		return err
 	}
-	s := &founding.Settings{
+	s := &newfarm.Settings{
 		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: kind, Listen: "127.0.0.1:0",
 		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
 	}
@@ -241,8 +241,8 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	if verdict != "" {
 		d.screen.stepUnwrapped("sandbox", verdict)
 	}
-	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", founding.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), founding.WorkerName(demoForger-1))
-	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", founding.WorkerName(demoForger), stake)
+	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", newfarm.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), newfarm.WorkerName(demoForger-1))
+	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", newfarm.WorkerName(demoForger), stake)
 	return nil
 }
 
@@ -261,8 +261,8 @@ func (d *demonstration) startFarm(ctx context.Context) error {
 }
 
 // askOf returns the price that worker i asks for a build.
-func askOf(dir farmdir.Dir, s *founding.Settings, i int) escrow.Credits {
-	return escrow.Credits(*founding.WorkerConfig(dir, s, i).Price)
+func askOf(dir farmdir.Dir, s *newfarm.Settings, i int) escrow.Credits {
+	return escrow.Credits(*newfarm.WorkerConfig(dir, s, i).Price)
 }
 
 // runAll builds the projects one after another, so that a viewer can follow. The forged build comes first, so that the
@@ -276,8 +276,8 @@ func (d *demonstration) runAll(ctx context.Context, projects []*demoProject) ([]
 			if err != nil {
 				return nil, fmt.Errorf("building %s: %w", p.name, refusal.Plain(err))
 			}
-			if p.verdict == build.Judged && b.report.Winner != founding.WorkerName(demoForger) && try < forgedTries {
-				d.screen.warn("%s came too late to bid, because this machine is busy. The build is submitted again", founding.WorkerName(demoForger))
+			if p.verdict == build.Judged && b.report.Winner != newfarm.WorkerName(demoForger) && try < forgedTries {
+				d.screen.warn("%s came too late to bid, because this machine is busy. The build is submitted again", newfarm.WorkerName(demoForger))
 				continue
 			}
 			builds = append(builds, b)

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/cmd/gavel/proving"
-	"gavel/internal/base/checkout"
+	"gavel/cmd/gavel/fetchproof"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
@@ -41,7 +41,7 @@ func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, er
 	} else if !errors.Is(err, exec.ErrNotFound) {
 		d.screen.warn("git cannot make a commit here, so the proof names none")
 	}
-	g, err := proving.Gather(ctx, d.farm, r, false)
+	g, err := fetchproof.Gather(ctx, d.farm, r, false)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, er
 		return p, nil
 	}
 	r.Proof = filepath.Join(d.place.scratch, "release.proof")
-	if p.sizeBytes, err = proving.Write(r.Proof, g.Proof, 0o644); err == nil {
+	if p.sizeBytes, err = fetchproof.Write(r.Proof, g.Proof, 0o644); err == nil {
 		p.report, err = r.Check(ctx)
 	}
 	return p, err
@@ -86,7 +86,7 @@ func (d *demonstration) pack(ctx context.Context, b *demoBuild) (archive string,
 func commitAll(ctx context.Context, dir string) error {
 	var err error
 	for _, args := range [][]string{{"init"}, {"add", "--force", "."}, {"-c", "user.name=gavel demo", "-c", "user.email=demo@example.org", "commit", "-m", "sources"}} {
-		err = errors.Join(err, checkout.Isolated(ctx, dir, args...).Run())
+		err = errors.Join(err, gitcheckout.Isolated(ctx, dir, args...).Run())
 	}
 	return err
 }

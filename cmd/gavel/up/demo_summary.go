@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -56,7 +56,7 @@ func (s *demoSummary) encode(w io.Writer) error {
 
 // broken returns a message for each outcome of the demo that is not the expected one.
 func (s *demoSummary) broken(builds []*demoBuild) (broken []string) {
-	forger := founding.WorkerName(demoForger)
+	forger := newfarm.WorkerName(demoForger)
 	for _, b := range builds {
 		for _, what := range b.broken() {
 			broken = append(broken, b.name+": "+what)
@@ -81,7 +81,7 @@ func (b *demoBuild) broken() (broken []string) {
 			broken = append(broken, fmt.Sprintf(format, args...))
 		}
 	}
-	forger := founding.WorkerName(demoForger)
+	forger := newfarm.WorkerName(demoForger)
 	want(b.report.Verdict == b.verdict.String(), "the verdict is %q, want %s", b.report.Verdict, b.verdict)
 	want(b.view.Status == build.StatusExited.String() && b.report.ExitCode == 0, "the command ended %s %d, want exited 0", b.view.Status, b.report.ExitCode)
 	want(len(b.report.Outputs) == 1 && b.report.Outputs[0].Path == b.output && b.served[b.output] == b.report.Outputs[0].Digest,

@@ -1,5 +1,5 @@
 // Package up has gavel up, down and demo, which run the nodes of this machine: a whole farm, or one machine's part of a
-// farm. It stops every process that it has started. Package internal/farmdir/founding creates the farm's directory, and
+// farm. It stops every process that it has started. Package internal/farmdir/newfarm creates the farm's directory, and
 // internal/node/supervisor runs the processes.
 //
 // The files:

@@ -17,7 +17,7 @@ import (
 	"gavel/internal/base/userinput"
 	"gavel/internal/display"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/supervisor"
 	"gavel/internal/project/buildoptions"
@@ -31,7 +31,7 @@ func Command() *cobra.Command {
 	var restart, keyless bool
 	var finished cli.Credits
 	var machines machineFlags
-	s := founding.Settings{}
+	s := newfarm.Settings{}
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "start a farm, or this machine's part of one",
@@ -221,7 +221,7 @@ const (
 )
 
 // up runs a farm until it is told to stop.
-func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.Settings, restart bool) error {
+func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *newfarm.Settings, restart bool) error {
 	say := sayTo(c)
 	if c.Flags().Changed("advertise") {
 		return cli.Usage("--advertise is for a farm of several machines: add --machines N, or leave it out")
@@ -283,7 +283,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if !connect.FarmGiven(c) {
 		say("the farm's directory is %s. It has private keys, so keep it out of version control", dir)
 	}
-	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
+	say("watch the farm at http://%s (gavel login --web logs you in)", newfarm.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])
 	if err := manager.Ready("the farm takes builds at " + farm.endpoints()[0]); err != nil {
 		say("%v", err)

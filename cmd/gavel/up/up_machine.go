@@ -22,7 +22,7 @@ import (
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/supervisor"
 	"gavel/raftfsm/build"
@@ -40,7 +40,7 @@ type machine struct {
 	supervisor.Supervisor
 	term    *cli.Terminal
 	record  *machineRecord
-	own     founding.Machine
+	own     newfarm.Machine
 	founded bool // by this start
 	worker  workercmd.Supervised
 	// These are the invitations of --join. Each may be nil.
@@ -51,7 +51,7 @@ type machine struct {
 }
 
 // upMachine founds or joins a farm if the flags ask for that, and runs this machine's nodes until it is told to stop.
-func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *founding.Settings, flags *machineFlags, restart bool) error {
+func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *newfarm.Settings, flags *machineFlags, restart bool) error {
 	m := &machine{term: cli.NewTerminal(c)}
 	m.Supervisor = supervisor.Supervisor{Dir: dir, Say: sayTo(c), Restart: restart, EndsWithNodes: true}
 	m.Manager = daemon.TakeSystemd() // before a node inherits it
@@ -70,7 +70,7 @@ func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *foundi
 }
 
 // open checks the flags and the machine, locks the directory, and gives it its coordinator.
-func (m *machine) open(ctx context.Context, c *cobra.Command, s *founding.Settings, flags *machineFlags) error {
+func (m *machine) open(ctx context.Context, c *cobra.Command, s *newfarm.Settings, flags *machineFlags) error {
 	use, err := m.readFlags(c, s, flags)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (m *machine) forgetFlags() error {
 }
 
 // readFlags fills m from the command line and the machine's record. It changes no file.
-func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machineFlags) (use flagUse, err error) {
+func (m *machine) readFlags(c *cobra.Command, s *newfarm.Settings, flags *machineFlags) (use flagUse, err error) {
 	given := c.Flags().Changed
 	switch {
 	case given("machines") && given("join"):
@@ -125,7 +125,7 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	case given("join"):
 		err = m.readInvitations(flags.join)
 	}
-	if err := cmp.Or(err, founding.CheckFormat(m.Dir), dataformat.Check(dataformat.Worker(m.Dir.Node(workerName))...)); err != nil {
+	if err := cmp.Or(err, newfarm.CheckFormat(m.Dir), dataformat.Check(dataformat.Worker(m.Dir.Node(workerName))...)); err != nil {
 		return use, err
 	}
 	if m.arguments, err = nodeArguments(c.Flags(), s); err != nil {
@@ -154,7 +154,7 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	if err := checkPrivate(m.Dir, m.worker.Sandbox); err != nil {
 		return use, err
 	}
-	m.own = founding.Machine{
+	m.own = newfarm.Machine{
 		Dir: m.Dir, Listen: cmp.Or(m.record.Flags["listen"], machineListen), Advertise: flags.advertise,
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Treasurer: s.Treasurer, WorkerTimeout: s.WorkerTimeout,
 		PublicLog: s.PublicLog, Early: s.Early, Direct: s.Direct, Retain: s.Retain, RetainProofs: s.RetainProofs, Budget: s.Budget,
@@ -207,7 +207,7 @@ func (m *machine) trySandbox(ctx context.Context) error {
 }
 
 func (m *machine) found(ctx context.Context) error {
-	m.own.Name = founding.CoordinatorName(1)
+	m.own.Name = newfarm.CoordinatorName(1)
 	id, err := m.own.Found(ctx, m.record.Awaited.Private)
 	if err == nil {
 		m.founded = true
@@ -256,7 +256,7 @@ func (m *machine) run(ctx context.Context) error {
 }
 
 func (m *machine) startCoordinator() error {
-	dir := m.Dir.Node(founding.MachineNode)
+	dir := m.Dir.Node(newfarm.MachineNode)
 	if !exists(coordinatorConfig(m.Dir)) {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 	workercmd "gavel/cmd/gavel/worker"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/daemon"
 	"gavel/raftfsm"
 )
@@ -45,7 +45,7 @@ func isOneOfSeveral(flags *pflag.FlagSet, dir farmdir.Dir) bool {
 }
 
 func coordinatorConfig(dir farmdir.Dir) string {
-	return dir.Node(founding.ConfigName(founding.MachineNode))
+	return dir.Node(newfarm.ConfigName(newfarm.MachineNode))
 }
 
 func workerConfig(dir farmdir.Dir) string {
@@ -183,7 +183,7 @@ func (use flagUse) check(flag string) error {
 }
 
 // nodeArguments returns the nodeFlags that were given, for the command line of each node.
-func nodeArguments(flags *pflag.FlagSet, s *founding.Settings) (args []string, err error) {
+func nodeArguments(flags *pflag.FlagSet, s *newfarm.Settings) (args []string, err error) {
 	log := daemon.Log{Format: s.LogFormat, Level: s.LogLevel}
 	watch := daemon.Watch{Listen: s.MetricsListen, Remote: s.MetricsRemote}
 	if err := cmp.Or(log.Validate(), watch.Validate()); err != nil {
@@ -204,5 +204,5 @@ func metricsBeside(listen string) []string {
 	if err != nil || port == 0 {
 		return nil
 	}
-	return []string{"--metrics-listen=" + founding.Address(host, port+1)}
+	return []string{"--metrics-listen=" + newfarm.Address(host, port+1)}
 }

@@ -18,7 +18,7 @@ import (
 	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -123,7 +123,7 @@ func (n *newcomers) await(ctx context.Context, ready func()) error {
 	expiry, builds := time.Now().Add(lineLife), false
 	for {
 		complete := c.members >= n.Coordinators && len(c.workers) >= n.workers()
-		enough := (&founding.Settings{Private: n.Private}).Shortage(int(c.pool.Domains)) == ""
+		enough := (&newfarm.Settings{Private: n.Private}).Shortage(int(c.pool.Domains)) == ""
 		if !builds && c.takesBuilds && (enough || complete) {
 			n.sayReady(c, enough)
 			ready()

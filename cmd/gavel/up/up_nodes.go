@@ -22,10 +22,10 @@ import (
 	workercmd "gavel/cmd/gavel/worker"
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/node/supervisor"
 	"gavel/internal/protocol/buildterms"
@@ -37,7 +37,7 @@ import (
 // upFarm is a farm whose nodes are children of this process.
 type upFarm struct {
 	supervisor.Supervisor
-	settings *founding.Settings
+	settings *newfarm.Settings
 	made     bool           // the farm existed before this start
 	verdict  doctor.Verdict // on the workers' sandbox
 	gone     atomic.Int32   // workers that were removed, or that ended while it was starting
@@ -48,11 +48,11 @@ type upFarm struct {
 }
 
 // openFarm makes the farm in dir, or prepares the existing one. It starts no node.
-func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, given func(flag string) bool, say func(format string, args ...any)) (_ *upFarm, err error) {
-	if err := founding.CheckFormat(dir); err != nil {
+func openFarm(ctx context.Context, dir farmdir.Dir, want *newfarm.Settings, given func(flag string) bool, say func(format string, args ...any)) (_ *upFarm, err error) {
+	if err := newfarm.CheckFormat(dir); err != nil {
 		return nil, err
 	}
-	if there, err := founding.ReadSettings(dir); err == nil && there == nil {
+	if there, err := newfarm.ReadSettings(dir); err == nil && there == nil {
 		if err := want.Validate(); err != nil { // before anything is made
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	if err := f.Lock(); err != nil {
 		return nil, err
 	}
-	if f.settings, err = founding.ReadSettings(dir); err != nil {
+	if f.settings, err = newfarm.ReadSettings(dir); err != nil {
 		return nil, err
 	}
 	f.made = f.settings != nil
@@ -79,7 +79,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	} else {
 		f.settings = want
 		want.NewBudget()
-		err = founding.CheckNew(dir)
+		err = newfarm.CheckNew(dir)
 	}
 	if err == nil {
 		err = f.settings.ChoosePorts()
@@ -87,11 +87,11 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	if err != nil {
 		return nil, err
 	}
-	if err := f.settings.CheckPorts(founding.PortTimeout); err != nil {
+	if err := f.settings.CheckPorts(newfarm.PortTimeout); err != nil {
 		return nil, err
 	}
 	for i := 1; i <= f.settings.Coordinators; i++ { // the files below need room
-		diskbudget.Reserve(dir.Node(founding.CoordinatorName(i))).Release()
+		diskbudget.Reserve(dir.Node(newfarm.CoordinatorName(i))).Release()
 	}
 	if err := f.trySandbox(ctx, given("sandbox")); err != nil {
 		return nil, err
@@ -109,11 +109,11 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 		if n := f.settings.Coordinators; n%2 == 0 {
 			say("an odd number of coordinators is better. A farm needs more than half of them, so with %d it survives the loss of as many as with %d, which is %d", n, n-1, n/2-1)
 		}
-		if err := founding.CreateFarm(dir, f.settings); err != nil {
+		if err := newfarm.CreateFarm(dir, f.settings); err != nil {
 			return nil, err
 		}
 	}
-	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate(), nodedir.HideFromGit(string(dir)))
+	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), newfarm.WriteConfigs(dir, f.settings), f.makeDirsPrivate(), protecteddirs.HideFromGit(string(dir)))
 }
 
 // makeDirsPrivate denies other users of the machine access to the keys, the blobs, the nodes' directories and the
@@ -122,10 +122,10 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 func (f *upFarm) makeDirsPrivate() error {
 	rooms := []string{f.Dir.Keys(), f.Dir.Store(), filepath.Join(string(f.Dir), "attestations")}
 	for i := 1; i <= f.settings.Coordinators; i++ {
-		rooms = append(rooms, f.Dir.Node(founding.CoordinatorName(i)))
+		rooms = append(rooms, f.Dir.Node(newfarm.CoordinatorName(i)))
 	}
 	for i := 1; i <= f.settings.Workers; i++ {
-		rooms = append(rooms, f.Dir.Node(founding.WorkerName(i)))
+		rooms = append(rooms, f.Dir.Node(newfarm.WorkerName(i)))
 	}
 	for _, room := range rooms {
 		err := os.MkdirAll(room, 0o700)
@@ -150,20 +150,20 @@ func (f *upFarm) start() error {
 		return err
 	}
 	for i, endpoint := range f.endpoints() {
-		if coordinator.Removed(f.Dir.Node(founding.CoordinatorName(i + 1))) {
+		if coordinator.Removed(f.Dir.Node(newfarm.CoordinatorName(i + 1))) {
 			continue
 		}
-		if err := f.StartNode(f.specOf(farmdir.Node{Name: founding.CoordinatorName(i + 1), Role: "coordinator", Address: endpoint})); err != nil {
+		if err := f.StartNode(f.specOf(farmdir.Node{Name: newfarm.CoordinatorName(i + 1), Role: "coordinator", Address: endpoint})); err != nil {
 			return err
 		}
 	}
 	for i := 1; i <= f.settings.Workers; i++ {
-		if dir := f.Dir.Node(founding.WorkerName(i)); workercmd.Removed(dir) {
-			f.Say(staysRemoved, founding.WorkerName(i), dir)
+		if dir := f.Dir.Node(newfarm.WorkerName(i)); workercmd.Removed(dir) {
+			f.Say(staysRemoved, newfarm.WorkerName(i), dir)
 			f.gone.Add(1)
 			continue
 		}
-		if err := f.StartNode(f.specOf(farmdir.Node{Name: founding.WorkerName(i), Role: "worker"})); err != nil {
+		if err := f.StartNode(f.specOf(farmdir.Node{Name: newfarm.WorkerName(i), Role: "worker"})); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (f *upFarm) start() error {
 
 func (f *upFarm) specOf(n farmdir.Node) supervisor.Spec {
 	dir := f.Dir.Node(n.Name)
-	return supervisor.Spec{Node: n, Dir: dir, Config: filepath.Join(dir, founding.ConfigName(n.Name)), Log: filepath.Join(dir, "log"), Direct: n.Role == "worker"}
+	return supervisor.Spec{Node: n, Dir: dir, Config: filepath.Join(dir, newfarm.ConfigName(n.Name)), Log: filepath.Join(dir, "log"), Direct: n.Role == "worker"}
 }
 
 func (f *upFarm) writeFarmFile() error {
@@ -180,7 +180,7 @@ func (f *upFarm) writeFarmFile() error {
 	for i, n := range f.Nodes {
 		nodes[i] = n.Node
 	}
-	return founding.WriteFarmFile(f.Dir, f.settings, nodes)
+	return newfarm.WriteFarmFile(f.Dir, f.settings, nodes)
 }
 
 // waitReady returns once key generation is done and every worker is registered.
@@ -361,7 +361,7 @@ func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
 func (f *upFarm) allIn(workers []*gavelv1.Worker) bool {
 	in := 0
 	for _, w := range workers {
-		if w.Pool == founding.PoolName && !w.Absent {
+		if w.Pool == newfarm.PoolName && !w.Absent {
 			in++
 		}
 	}
@@ -371,7 +371,7 @@ func (f *upFarm) allIn(workers []*gavelv1.Worker) bool {
 // firstPool returns the pool with which the farm was made.
 func firstPool(pools []*gavelv1.Pool) *gavelv1.Pool {
 	for _, p := range pools {
-		if p.Name == founding.PoolName {
+		if p.Name == newfarm.PoolName {
 			return p
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/supervisor"
 	"gavel/internal/testkit/farmfiles"
 )
@@ -37,7 +37,7 @@ func TestParseMisbehave(t *testing.T) {
 // this once.
 func TestEvenCoordinators(t *testing.T) {
 	for n, want := range map[int]string{1: "", 2: "with 2 it survives the loss of as many as with 1, which is 0", 3: "", 4: "with 4 it survives the loss of as many as with 3, which is 1"} {
-		s, said := &founding.Settings{Coordinators: n, Workers: 1, Sandbox: "docker", Listen: "127.0.0.1:0"}, ""
+		s, said := &newfarm.Settings{Coordinators: n, Workers: 1, Sandbox: "docker", Listen: "127.0.0.1:0"}, ""
 		say := func(format string, args ...any) { said += fmt.Sprintf(format+"\n", args...) }
 		dir := farmdir.Dir(t.TempDir())
 		for range 2 {
@@ -56,12 +56,12 @@ func TestEvenCoordinators(t *testing.T) {
 // A worker that takes no new work is there all the same. One that the farm cannot reach is not, nor
 // is one of another pool.
 func TestReadyWithWorkersThatTakeNoWork(t *testing.T) {
-	f := &upFarm{settings: &founding.Settings{Workers: 2}}
-	idle, draining := &gavelv1.Worker{Pool: founding.PoolName}, &gavelv1.Worker{Pool: founding.PoolName, Draining: true}
+	f := &upFarm{settings: &newfarm.Settings{Workers: 2}}
+	idle, draining := &gavelv1.Worker{Pool: newfarm.PoolName}, &gavelv1.Worker{Pool: newfarm.PoolName, Draining: true}
 	if !f.allIn([]*gavelv1.Worker{idle, draining}) {
 		t.Error("the farm is never ready while a worker is drained")
 	}
-	for _, other := range []*gavelv1.Worker{{Pool: founding.PoolName, Absent: true}, {Pool: "another"}} {
+	for _, other := range []*gavelv1.Worker{{Pool: newfarm.PoolName, Absent: true}, {Pool: "another"}} {
 		if f.allIn([]*gavelv1.Worker{idle, other}) {
 			t.Errorf("the farm is ready without a worker that is to come: %v", other)
 		}
@@ -80,7 +80,7 @@ func (f *joiningFarm) Self(context.Context, *gavelv1.SelfRequest, ...grpc.CallOp
 
 func (f *joiningFarm) join() {
 	if len(f.workers) < 3 {
-		f.workers = append(f.workers, &gavelv1.Worker{Pool: founding.PoolName})
+		f.workers = append(f.workers, &gavelv1.Worker{Pool: newfarm.PoolName})
 	}
 }
 
@@ -91,13 +91,13 @@ func (f *joiningFarm) Workers(context.Context, *gavelv1.WorkersRequest, ...grpc.
 
 func (f *joiningFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.CallOption) (*gavelv1.InfoResponse, error) {
 	f.join()
-	return &gavelv1.InfoResponse{Ready: true, Pools: []*gavelv1.Pool{{Name: founding.PoolName, Domains: uint32(len(f.workers))}}}, nil
+	return &gavelv1.InfoResponse{Ready: true, Pools: []*gavelv1.Pool{{Name: newfarm.PoolName, Domains: uint32(len(f.workers))}}}, nil
 }
 
 // The last worker once came between two questions, and gavel up said that the farm had too few.
 func TestReadyCountsTheLastWorker(t *testing.T) {
 	for before := range 2 {
-		f, farm := &upFarm{settings: &founding.Settings{Workers: 3}}, new(joiningFarm)
+		f, farm := &upFarm{settings: &newfarm.Settings{Workers: 3}}, new(joiningFarm)
 		for range before {
 			farm.join()
 		}
@@ -116,7 +116,7 @@ type restartedFarm struct {
 }
 
 func (f *restartedFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.CallOption) (*gavelv1.InfoResponse, error) {
-	pool := &gavelv1.Pool{Name: founding.PoolName, Domains: 3}
+	pool := &gavelv1.Pool{Name: newfarm.PoolName, Domains: 3}
 	select {
 	case <-f.registered:
 	default:
@@ -130,7 +130,7 @@ func (f *restartedFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.Call
 func TestARestartCountsTheWorkersAfterTheyAreBack(t *testing.T) {
 	farm := &restartedFarm{registered: make(chan struct{})}
 	last := &supervisor.Process{Spec: supervisor.Spec{Node: farmdir.Node{Role: "worker"}}, Ready: farm.registered}
-	f := &upFarm{settings: &founding.Settings{Workers: 3}, Supervisor: supervisor.Supervisor{Nodes: []*supervisor.Process{last}}}
+	f := &upFarm{settings: &newfarm.Settings{Workers: 3}, Supervisor: supervisor.Supervisor{Nodes: []*supervisor.Process{last}}}
 	if err := f.awaitFarm(t.Context(), farm); err != nil || f.pool.Domains != 3 {
 		t.Errorf("the farm is ready with %d of 3 workers: %v", f.pool.GetDomains(), err)
 	}

@@ -25,16 +25,16 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/nodedir"
+	"gavel/internal/base/protecteddirs"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/display"
 	"gavel/internal/farmdir"
+	"gavel/internal/installedtools"
 	"gavel/internal/logins"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
 	"gavel/internal/protocol/hostid"
-	"gavel/internal/toolclass"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -235,7 +235,7 @@ func printExpectedWork(ctx context.Context, term *cli.Terminal, f *client.Farm, 
 	if err != nil {
 		return
 	}
-	line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class})
+	line, _ := installedtools.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class})
 	self := &client.Worker{Name: "as this user, " + c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformHost, build.PlatformImages}}
 	if given, err := native.Profiles(); err == nil {
 		self = market.ForetellLeftOut(ctx, f, *self, display.SandboxOf(sandbox.Description{Profiles: given}, ""))
@@ -254,7 +254,7 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(dataformat.Mark(n.dir), nodedir.HideFromGit(n.dir)); err != nil {
+	if err := errors.Join(dataformat.Mark(n.dir), protecteddirs.HideFromGit(n.dir)); err != nil {
 		return nil, err
 	}
 	return keys.Create(path, keys.Ed25519)

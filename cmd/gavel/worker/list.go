@@ -19,7 +19,7 @@ import (
 	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
-	"gavel/internal/toolclass"
+	"gavel/internal/installedtools"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -116,7 +116,7 @@ operator and the build's requester see that work here.
 		saySuspended(term, shown)
 		saySlashes(term, shown, workers, time.Now())
 		saySmallKinds(term, shown)
-		lines, _ := toolclass.Differences(ctx, f, shown) // the list is right without them
+		lines, _ := installedtools.Differences(ctx, f, shown) // the list is right without them
 		for _, line := range lines {
 			term.Say("%s", line)
 		}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // Bazel runs Bazel with one command line, and makes the further Bazel calls that are needed to check that build.
@@ -75,7 +75,7 @@ func (b *Bazel) Build(ctx context.Context) (status int, _ error) {
 func (b *Bazel) arguments(more ...string) []string {
 	forced := slices.Concat(b.Forced, more, b.ownFiles())
 	if b.Line.Command == "run" { // with other output groups, Bazel would start a program that an earlier build has left
-		forced = append(forced, "--output_groups=+default,+"+gate.RunfilesGroup)
+		forced = append(forced, "--output_groups=+default,+"+resultcheck.RunfilesGroup)
 	}
 	return b.Line.arguments(b.Defaults, forced)
 }
@@ -119,7 +119,7 @@ func (b *Bazel) CopyEvents(e *Events) error {
 // the last file named, which is gavel's own. A relative name starts at dir.
 func (e *Events) usersFile(option, own, dir string) (name string) {
 	for _, o := range e.given {
-		value, found := strings.CutPrefix(gate.FromBazel(o), "--"+option+"=")
+		value, found := strings.CutPrefix(resultcheck.FromBazel(o), "--"+option+"=")
 		if value = strings.Trim(value, "'"); found && value != own {
 			name = value
 		}

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // Events holds the information from the build events of one Bazel call.
@@ -145,12 +145,12 @@ func (r *reader) read(e *event) {
 	r.ended = r.ended || e.LastMessage
 	switch {
 	case e.Started.WorkspaceDirectory != "":
-		r.Run.Workspace = gate.FromBazel(e.Started.WorkspaceDirectory)
-		r.Run.WorkingDirectory = gate.FromBazel(e.Started.WorkingDirectory)
+		r.Run.Workspace = resultcheck.FromBazel(e.Started.WorkspaceDirectory)
+		r.Run.WorkingDirectory = resultcheck.FromBazel(e.Started.WorkingDirectory)
 	case e.Progress.Stderr != "":
 		r.readConsole(e.Progress.Stderr)
 	case e.WorkspaceInfo.LocalExecRoot != "":
-		r.Run.ExecRoot = gate.FromBazel(e.WorkspaceInfo.LocalExecRoot)
+		r.Run.ExecRoot = resultcheck.FromBazel(e.WorkspaceInfo.LocalExecRoot)
 	case e.OptionsParsed.CmdLine != nil:
 		r.given = e.OptionsParsed.CmdLine
 	case e.StructuredCommandLine.CommandLineLabel == "canonical":
@@ -163,9 +163,9 @@ func (r *reader) read(e *event) {
 	case e.NamedSetOfFiles != nil:
 		r.sets[e.ID.NamedSet.ID] = e.NamedSetOfFiles
 	case e.TestResult != nil:
-		r.readTest(gate.FromBazel(e.ID.TestResult.Label), e.TestResult.TestActionOutput, e.TestResult.CachedLocally)
+		r.readTest(resultcheck.FromBazel(e.ID.TestResult.Label), e.TestResult.TestActionOutput, e.TestResult.CachedLocally)
 	case e.Aborted.Reason == "SKIPPED":
-		r.skipped[gate.FromBazel(e.ID.TargetCompleted.Label)] = true
+		r.skipped[resultcheck.FromBazel(e.ID.TargetCompleted.Label)] = true
 	case e.Completed != nil:
 		r.readTarget(e.ID.TargetCompleted)
 		r.groups = append(r.groups, e.Completed.OutputGroup...)
@@ -187,7 +187,7 @@ var chosenFilter = regexp.MustCompile(`Using default value for --instrumentation
 
 func (r *reader) readConsole(text string) {
 	if match := chosenFilter.FindStringSubmatch(text); match != nil && r.coverageFilter == "" {
-		r.coverageFilter = gate.FromBazel(match[1])
+		r.coverageFilter = resultcheck.FromBazel(match[1])
 	}
 	if len(r.console) > 2*maxConsoleBytes {
 		r.console = slices.Clone(r.console[len(r.console)-maxConsoleBytes:])
@@ -199,7 +199,7 @@ func (r *reader) readConsole(text string) {
 const noConfiguration = "none"
 
 func (r *reader) readTarget(id targetID) {
-	label := gate.FromBazel(id.Label)
+	label := resultcheck.FromBazel(id.Label)
 	r.Targets = append(r.Targets, label)
 	switch checksum := id.Configuration.ID; {
 	case id.Aspect != "":
@@ -310,7 +310,7 @@ func (r *reader) readVariables() {
 func valuesOf(options []option, name string) (values []string) {
 	for _, o := range options {
 		if o.OptionName == name {
-			values = append(values, gate.FromBazel(o.OptionValue))
+			values = append(values, resultcheck.FromBazel(o.OptionValue))
 		}
 	}
 	return values

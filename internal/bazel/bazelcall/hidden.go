@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // Bazel's events leave out each output group whose name begins with an underscore. Such groups have a program's executable and
@@ -28,7 +28,7 @@ func (e *Events) hiddenGroups() []string {
 		chosen = append(chosen, strings.FieldsFunc(list, func(r rune) bool { return r == ',' })...)
 	}
 	replacesDefaults := func(name string) bool { return name[0] != '+' && name[0] != '-' }
-	groups[gate.RunfilesGroup] = !slices.ContainsFunc(chosen, replacesDefaults)
+	groups[resultcheck.RunfilesGroup] = !slices.ContainsFunc(chosen, replacesDefaults)
 	for _, name := range chosen {
 		groups[strings.TrimLeft(name, "+-")] = name[0] != '-'
 	}
@@ -101,7 +101,7 @@ func readGroups(printed []byte, targets int) (list groupList, _ error) {
 	described, group := 0, ""
 	seen := map[client.BazelOutput]bool{}
 	for raw := range bytes.Lines(printed) {
-		line := gate.FromBazel(strings.TrimRight(string(raw), "\r\n"))
+		line := resultcheck.FromBazel(strings.TrimRight(string(raw), "\r\n"))
 		output := client.BazelOutput{Path: line, Group: group}
 		switch mark, rest, _ := strings.Cut(line, " "); {
 		case mark == ".":

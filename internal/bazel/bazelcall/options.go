@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // This file makes the command line of a later call of Bazel. The options keep the user's own spelling, because the events print
@@ -41,7 +41,7 @@ func optionsAmong(words []string, isValue func(flag, word string) bool) (options
 
 // takesValueApart reports whether Bazel has read two words as one of these options, as in "-c opt".
 func takesValueApart(options []option, flag, word string) bool {
-	return slices.ContainsFunc(options, func(o option) bool { return gate.FromBazel(o.CombinedForm) == flag+" "+word })
+	return slices.ContainsFunc(options, func(o option) bool { return resultcheck.FromBazel(o.CombinedForm) == flag+" "+word })
 }
 
 // ownOptions are the options that only the commands test or run know, and one that can hide a query's answer. None of them changes

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // eventsWith returns the events of a build whose rc file has some lines, and whose options are given as Bazel prints them.
@@ -104,11 +104,11 @@ func TestAWrappersRCFileIsReadOnceAndInItsPlace(t *testing.T) {
 
 func TestTheHiddenGroupsAreThoseThatBazelBuilds(t *testing.T) {
 	for flags, want := range map[string][]string{
-		"":                                       {gate.RunfilesGroup, validationGroup},
-		"--output_groups=+_source_jars,+a":       {gate.RunfilesGroup, "_source_jars", validationGroup},
-		"--output_groups=_source_jars":           {"_source_jars", validationGroup},
-		"--output_groups=-" + gate.RunfilesGroup: {validationGroup},
-		"--run_validations=0 --output_groups=+_a --output_groups=-_a": {gate.RunfilesGroup},
+		"":                                 {resultcheck.RunfilesGroup, validationGroup},
+		"--output_groups=+_source_jars,+a": {resultcheck.RunfilesGroup, "_source_jars", validationGroup},
+		"--output_groups=_source_jars":     {"_source_jars", validationGroup},
+		"--output_groups=-" + resultcheck.RunfilesGroup:               {validationGroup},
+		"--run_validations=0 --output_groups=+_a --output_groups=-_a": {resultcheck.RunfilesGroup},
 	} {
 		if got := eventsWith(nil, strings.Fields(flags)...).hiddenGroups(); !slices.Equal(got, want) {
 			t.Errorf("%q builds %q, want %q", flags, got, want)
@@ -118,7 +118,7 @@ func TestTheHiddenGroupsAreThoseThatBazelBuilds(t *testing.T) {
 
 func TestEachTargetsGroupsMustBeListed(t *testing.T) {
 	printed := []byte(". //:a\n= _a\nbazel-out/a b\nsource\n? //:c\n. //:b\n= _a\nbazel-out/a b\n")
-	want := groupList{outputs: []gate.Output{{Path: "bazel-out/a b", Group: "_a"}}, unknown: []string{"//:c"}}
+	want := groupList{outputs: []resultcheck.Output{{Path: "bazel-out/a b", Group: "_a"}}, unknown: []string{"//:c"}}
 	if list, err := readGroups(printed, 3); err != nil || !reflect.DeepEqual(list, want) {
 		t.Errorf("the list is %v (%v)", list, err)
 	}

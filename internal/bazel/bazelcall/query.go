@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // Made is all that a build has made. Its Run is complete, unlike that of the events alone.
@@ -21,7 +21,7 @@ type Made struct {
 	// Graph is the output of bazel aquery for the targets and all their dependencies.
 	Graph []byte
 
-	graph  *gate.Graph
+	graph  *resultcheck.Graph
 	hidden []client.BazelOutput
 }
 
@@ -97,7 +97,7 @@ func (b *Bazel) queryGraph(ctx context.Context, made *Made, scope graphScope) (e
 	if made.Graph, err = b.ask(ctx, made.Events, scope.query(b.isOld)); err != nil {
 		return err
 	}
-	made.graph, err = gate.ReadRunGraph(bytes.NewReader(made.Graph))
+	made.graph, err = resultcheck.ReadRunGraph(bytes.NewReader(made.Graph))
 	return err
 }
 
@@ -114,7 +114,7 @@ func (b *Bazel) queryTexts(ctx context.Context, made *Made, scope graphScope) er
 	if err != nil {
 		return err
 	}
-	made.Run.Texts, err = gate.ReadTexts(bytes.NewReader(printed))
+	made.Run.Texts, err = resultcheck.ReadTexts(bytes.NewReader(printed))
 	return err
 }
 

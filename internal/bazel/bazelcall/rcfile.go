@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // A later call of Bazel must have the build's configuration, although its command reads other lines of the rc files. It gets the
@@ -110,7 +110,7 @@ func (b *Bazel) aroundWrapper(e *Events, lines []rcLine, command string) (adapte
 func (b *Bazel) wrappersFiles(e *Events) (first, end int) {
 	sources := valuesOf(e.original, "rc_source")
 	for _, o := range e.typedStartup {
-		option := gate.FromBazel(o.CombinedForm)
+		option := resultcheck.FromBazel(o.CombinedForm)
 		name, found := strings.CutPrefix(option, "--bazelrc=")
 		at := slices.IndexFunc(sources, func(source string) bool { return found && isSameFile(source, name) })
 		switch ofUser := slices.Contains(b.Line.Startup, option); {

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // Again describes a repair, in which Bazel must get some outputs from the farm instead of using its local copies.
@@ -41,7 +41,7 @@ func (b *Bazel) Repeat(ctx context.Context, made *Made, again Again) (r Repeated
 			reports = append(reports, name)
 		} else {
 			files = append(files, name)
-			before[name] = gate.Fingerprint(made.Run.ExecRoot, name)
+			before[name] = resultcheck.Fingerprint(made.Run.ExecRoot, name)
 		}
 	}
 	// Without its check of output files, Bazel's server would not notice the deletion.
@@ -60,7 +60,7 @@ func (b *Bazel) Repeat(ctx context.Context, made *Made, again Again) (r Repeated
 		}
 	}
 	changed := slices.DeleteFunc(files, func(name string) bool {
-		now := gate.Fingerprint(made.Run.ExecRoot, name)
+		now := resultcheck.Fingerprint(made.Run.ExecRoot, name)
 		return now != "" && (before[name] == now || before[name] == "") // a file that only a test needs is still missing
 	})
 	tests := made.graph.TestsWith(&made.Run, slices.Concat(reports, changed))

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // twoTests is a graph in which the test //:reader reads app, and the test //:other does not.
@@ -44,14 +44,14 @@ func TestARepairRunsOnlyTheTestsThatItConcerns(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		at := func(name string) string { return filepath.Join(dir, name) }
-		graph, err := gate.ReadRunGraph(strings.NewReader(twoTests))
+		graph, err := resultcheck.ReadRunGraph(strings.NewReader(twoTests))
 		err = errors.Join(err, os.Mkdir(at("bazel-out"), 0o755), os.WriteFile(at("bazel-out/app"), []byte(c.app), 0o644),
 			os.WriteFile(at("sample.json"), []byte(sampleEvents), 0o644), os.WriteFile(at("bazel"), []byte(fakeBazel), 0o755))
 		if err != nil {
 			t.Fatal(err)
 		}
 		made := &Made{Events: &Events{Targets: []string{"//:other", "//:reader"}}, graph: graph}
-		made.Run = gate.Run{ExecRoot: dir, Tests: map[string][]string{"//:other": nil, "//:reader": nil}}
+		made.Run = resultcheck.Run{ExecRoot: dir, Tests: map[string][]string{"//:other": nil, "//:reader": nil}}
 		b := &Bazel{Program: at("bazel"), Line: Line{Command: "test"}, Dir: dir, Stderr: t.Output()}
 		done, err := b.Repeat(t.Context(), made, Again{Delete: []string{"bazel-out/" + c.deleted}})
 		calls, _ := os.ReadFile(at("calls"))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/bazel/gate"
+	"gavel/internal/bazel/resultcheck"
 )
 
 // The bazel of the PATH may be a wrapper that adds options, such as tools/bazel under Bazelisk. Some wrappers add them to
@@ -32,7 +32,7 @@ func (o option) isSpelledBy(text string) bool {
 		name, _, _ := strings.Cut(text, "=")
 		return strings.HasPrefix(name, "--") && strings.HasSuffix(name, "//"+label)
 	}
-	return gate.FromBazel(o.CombinedForm) == text
+	return resultcheck.FromBazel(o.CombinedForm) == text
 }
 
 // missingFromWrapper returns the options that a wrapper has added to the build, but does not add to a query. It asks with a
@@ -73,7 +73,7 @@ func (b *Bazel) missingFromWrapper(ctx context.Context, e *Events, command strin
 // argument returns the option as a single argument. CombinedForm is the text that was typed, which may be two words, as in "-c opt".
 func (o option) argument() string {
 	if name, _, _ := strings.Cut(o.CombinedForm, "="); strings.Contains(name, " ") {
-		return gate.FromBazel("--" + o.OptionName + "=" + o.OptionValue)
+		return resultcheck.FromBazel("--" + o.OptionName + "=" + o.OptionValue)
 	}
-	return gate.FromBazel(o.CombinedForm)
+	return resultcheck.FromBazel(o.CombinedForm)
 }

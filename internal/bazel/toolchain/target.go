@@ -23,12 +23,12 @@ import (
 	"gavel/internal/base/printable"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
+	"gavel/internal/installedtools"
 	"gavel/internal/ociimage"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/reapi/proxyserver"
-	"gavel/internal/toolclass"
 	"gavel/raftfsm/build"
 )
 
@@ -107,7 +107,7 @@ func Locate(ctx context.Context, farm *client.Farm, r *Request, warn func(string
 	if err != nil {
 		return nil, err
 	}
-	classes, err := toolclass.Builders(info, t.pool, t.ofKind(workers))
+	classes, err := installedtools.Builders(info, t.pool, t.ofKind(workers))
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/deps/fetch"
 )
 
@@ -17,7 +17,7 @@ func (s *settings) via(ctx context.Context) func(address string) fetch.Via {
 	proxy := s.HTTP.Proxy
 	if proxy == "" {
 		// No repository's settings count in the root directory.
-		if out, err := checkout.Git(ctx, "/", "config", "--get", "http.proxy").Output(); err == nil { // else git is not there, or has no proxy
+		if out, err := gitcheckout.Git(ctx, "/", "config", "--get", "http.proxy").Output(); err == nil { // else git is not there, or has no proxy
 			proxy = strings.TrimSpace(string(out))
 		}
 	}

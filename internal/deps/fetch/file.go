@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 )
 
 // File is one file that a lock file names.
@@ -59,7 +59,7 @@ func SourceAt(address string) Source {
 
 // Generic returns the package URL of a file that is in no registry.
 func Generic(name, address string, sha256 Sum) string {
-	return lockfile.PackageURL(name, address, sha256.Hex)
+	return packagelocks.PackageURL(name, address, sha256.Hex)
 }
 
 // Via holds the proxy and TLS settings with which a registry is reached.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/httpretry"
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 )
 
 // ErrAbsent says that a registry does not have the requested file.
@@ -146,4 +146,4 @@ func host(address string) string {
 }
 
 // Shown returns a URL without its password and query, for messages.
-func Shown(address string) string { return lockfile.Shown(address) }
+func Shown(address string) string { return packagelocks.Shown(address) }

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/gitcheckout"
 )
 
 // commitsDir is the cache's subdirectory that has one JSON record (see packed) for each fetched commit.
@@ -67,9 +67,9 @@ type repository string
 // run runs git in the repository. Only git fetch gets the user's settings, which have credentials and proxies. All
 // other commands run without them, because they must give the same output on every machine.
 func (r repository) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
-	git := checkout.Isolated
+	git := gitcheckout.Isolated
 	if args[0] == "fetch" {
-		git = checkout.Online
+		git = gitcheckout.Online
 	}
 	cmd := git(ctx, string(r), args...)
 	cmd.Env, cmd.Stdin, cmd.WaitDelay = append(cmd.Env, "GIT_DIR=."), bytes.NewReader(input), gitExitDelay

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // packStored writes a commit's pack, index and archive in a canonical form that does not depend on the version of git.
@@ -22,7 +22,7 @@ func (r repository) packStored(ctx context.Context, commit string, objects []byt
 	ids := slices.Sorted(strings.Lines(string(objects)))
 	answers, err := r.run(ctx, []byte(strings.Join(ids, "")), "cat-file", "--batch")
 	listed, unlisted := r.run(ctx, nil, "ls-tree", "-r", "-z", commit)
-	all, unread := checkout.ReadObjects(bytes.NewReader(answers), len(ids))
+	all, unread := gitcheckout.ReadObjects(bytes.NewReader(answers), len(ids))
 	if err = cmp.Or(err, unlisted, unread); err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (r repository) packStored(ctx context.Context, commit string, objects []byt
 		content[o.ID] = o.Content
 		size := uint64(len(o.Content))
 		out.Write(binary.AppendUvarint(nil, size>>4<<7|map[string]uint64{"commit": 1, "tree": 2, "blob": 3}[o.Kind]<<4|size&15))
-		_ = checkout.WriteZlib(out, int64(size), strings.NewReader(o.Content)) // a buffer takes all
+		_ = gitcheckout.WriteZlib(out, int64(size), strings.NewReader(o.Content)) // a buffer takes all
 	}
 	sum := sha1.Sum(out.Bytes())
 	err = os.WriteFile(filepath.Join(string(r), "only-stored.pack"), append(out.Bytes(), sum[:]...), 0o600)

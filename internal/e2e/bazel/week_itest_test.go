@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -347,9 +347,9 @@ func (w *week) editRunfiles() {
 // meetForger runs new commits until a forger has built a part of one. Such a run may be red. After the forger has left, all is green.
 func (w *week) meetForger(own ...string) {
 	w.forgers++
-	forger := founding.WorkerName(w.forgers)
+	forger := newfarm.WorkerName(w.forgers)
 	from := w.farm.LogEnd(forger)
-	w.farm.Restart(func(s *founding.Settings) { s.Misbehave = map[int]string{w.forgers: cheat.Forge} })
+	w.farm.Restart(func(s *newfarm.Settings) { s.Misbehave = map[int]string{w.forgers: cheat.Forge} })
 	for tries := 0; !w.farm.Log(forger, from).Says("forges the result", ""); tries++ {
 		if tries == 20 {
 			w.t.Fatalf("%s: %s has built nothing", w.step, forger)
@@ -361,7 +361,7 @@ func (w *week) meetForger(own ...string) {
 			w.t.Fatalf("%s: the run ends with %d:\n%s", w.step, o.status, o.said)
 		}
 	}
-	w.farm.Restart(func(s *founding.Settings) { s.Misbehave = nil })
+	w.farm.Restart(func(s *newfarm.Settings) { s.Misbehave = nil })
 	w.honest()
 }
 

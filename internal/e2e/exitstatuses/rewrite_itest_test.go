@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 func TestMain(m *testing.M) { farmtest.Main(m) }
@@ -48,9 +48,9 @@ var withdrawal atomic.Pointer[string]
 
 func withdrawn(b *gavelv1.Build) {
 	b.WithdrawnBy = b.Result
-	w := evidence.Withdrawal{Type: evidence.TypeWithdrawal, Number: 1}
-	w.Build = evidence.Hex(b.Id)
+	w := logleaves.Withdrawal{Type: logleaves.TypeWithdrawal, Number: 1}
+	w.Build = logleaves.Hex(b.Id)
 	entry, _ := json.Marshal(w) // a wrong list only makes the test slow
-	list, _ := (&evidence.Status{Events: []evidence.Event{{Entry: entry}}}).Bytes()
+	list, _ := (&logleaves.Status{Events: []logleaves.Event{{Entry: entry}}}).Bytes()
 	withdrawal.Store(new(`{"note":"","status":` + string(list) + `}`))
 }

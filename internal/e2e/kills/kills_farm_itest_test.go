@@ -20,7 +20,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/verify/keys"
 )
@@ -51,7 +51,7 @@ func newKillFarm(t *testing.T, kind string, engine *ownEngine) *killFarm {
 	t.Cleanup(func() { k.nothingAfterwards(t) }) // after the farm's own
 	k.Farm = farmtest.NewWrapped(t, append([]string{"env"}, k.surroundings()...), "--sandbox", kind)
 	if kind == "docker" { // a spare is left on purpose; package docker tests what becomes of it
-		k.Restart(func(s *founding.Settings) { s.KeepSpare = new(false) })
+		k.Restart(func(s *newfarm.Settings) { s.KeepSpare = new(false) })
 	}
 	t.Cleanup(k.retire) // before the farm's own
 	for _, n := range k.File().Nodes {
@@ -193,7 +193,7 @@ func (k *killFarm) revive(name string) {
 	k.T.Helper()
 	from := k.LogEnd(name)
 	dir := filepath.Join(k.Dir, name)
-	c := farmtest.Play(context.Background(), "worker", "--config", filepath.Join(dir, founding.ConfigName(name)))
+	c := farmtest.Play(context.Background(), "worker", "--config", filepath.Join(dir, newfarm.ConfigName(name)))
 	c.Env = append(c.Env, k.surroundings()...)
 	out, err := os.OpenFile(filepath.Join(dir, "output"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/account"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -429,8 +429,8 @@ func (c *killCell) check(r *client.Report, before *account.LedgerReport, hit boo
 		c.T.Errorf("the requester got %q, %v", content, err)
 	}
 	after := c.Balanced()
-	was, _ := before.Find(founding.RequesterName)
-	is, _ := after.Find(founding.RequesterName)
+	was, _ := before.Find(newfarm.RequesterName)
+	is, _ := after.Find(newfarm.RequesterName)
 	if r.Payment == nil {
 		c.T.Fatalf("a settled build without a payment: %+v", r)
 	}

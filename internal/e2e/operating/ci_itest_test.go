@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
@@ -25,7 +25,7 @@ import (
 // the jobs allow that.
 func TestCIExamples(t *testing.T) {
 	listen := "0.0.0.0:0"
-	if (&founding.Settings{Coordinators: 1, Listen: listen}).ChoosePorts() != nil {
+	if (&newfarm.Settings{Coordinators: 1, Listen: listen}).ChoosePorts() != nil {
 		listen = "127.0.0.1:0" // this machine has no network
 	}
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "2", "--private", "--listen", listen)

@@ -32,7 +32,7 @@ import (
 	"gavel/api/farmtls"
 	"gavel/cas"
 	"gavel/coordinator/webui"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/logins"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/ports"
@@ -52,12 +52,12 @@ func TestAnotherUserOfTheMachineGetsOnlyWhatIsPublic(t *testing.T) {
 			f := farmtest.New(t, append(flags, "--coordinators", "1", "--metrics-listen", metrics)...)
 			n := newNeighbour(t, f, on)
 
-			var settings founding.Settings
+			var settings newfarm.Settings
 			farmtest.ReadJSON(t, filepath.Join(f.Dir, "up.json"), &settings)
 			tries := map[string]func(address string){
-				founding.Address(settings.Host, settings.GRPCPorts[0]): n.tryFarm,
-				founding.Address(settings.Host, settings.RaftPorts[0]): n.tryRaft,
-				founding.Address(settings.Host, settings.LogPorts[0]):  n.tryPages,
+				newfarm.Address(settings.Host, settings.GRPCPorts[0]): n.tryFarm,
+				newfarm.Address(settings.Host, settings.RaftPorts[0]): n.tryRaft,
+				newfarm.Address(settings.Host, settings.LogPorts[0]):  n.tryPages,
 			}
 			pids := []int{f.Up.Process.Pid}
 			_, port, _ := net.SplitHostPort(metrics)
@@ -65,7 +65,7 @@ func TestAnotherUserOfTheMachineGetsOnlyWhatIsPublic(t *testing.T) {
 			n.check(err)
 			for i, node := range f.File().Nodes {
 				pids = append(pids, node.PID)
-				tries[founding.Address(settings.Host, first+i)] = n.tryMetrics
+				tries[newfarm.Address(settings.Host, first+i)] = n.tryMetrics
 			}
 			for _, args := range [][]string{{"proxy", "--farm", f.Dir, "--listen", "127.0.0.1:0"}, {"bazel", "--farm", f.Dir, "build", "//..."}} {
 				pid, address := startListener(t, args...)

@@ -16,7 +16,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/publictool"
@@ -40,7 +40,7 @@ func takeApart(farm *farmtest.Farm, env []string, flags ...string) apart {
 	f.Stop()
 	for _, n := range nodes {
 		role, _, _ := strings.Cut(n.Name, "-")
-		path, from := filepath.Join(f.Dir, n.Name, founding.ConfigName(n.Name)), f.LogEnd(n.Name)
+		path, from := filepath.Join(f.Dir, n.Name, newfarm.ConfigName(n.Name)), f.LogEnd(n.Name)
 		c := farmtest.Play(context.Background(), role, "--config", path)
 		if role == "coordinator" {
 			var config map[string]any

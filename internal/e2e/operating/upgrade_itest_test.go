@@ -25,7 +25,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/cmd/gavel/cluster"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/issuertest"
 	"gavel/internal/testkit/longtest"
@@ -118,7 +118,7 @@ func newCompany(t *testing.T, old string) *company {
 		}
 	})
 	for _, n := range founders {
-		c.add(n.Name, n.Role, filepath.Join(f.Dir, n.Name), founding.ConfigName(n.Name))
+		c.add(n.Name, n.Role, filepath.Join(f.Dir, n.Name), newfarm.ConfigName(n.Name))
 	}
 	c.awaitCoordinators()
 	c.joinNodes()

@@ -13,7 +13,7 @@ import (
 
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // processorSeconds starts a count of the time of all the browser's processes, and returns what reads it.
@@ -45,7 +45,7 @@ func BenchmarkReplay(b *testing.B) {
 	var page float64
 	for b.Loop() {
 		tab := newTab(b, browser)
-		c := farmtest.Play(b.Context(), "audit", "--fresh", "--url", address, "--genesis", filepath.Join(dir, evidence.GenesisPath))
+		c := farmtest.Play(b.Context(), "audit", "--fresh", "--url", address, "--genesis", filepath.Join(dir, logleaves.GenesisPath))
 		c.Env = append(c.Environ(), "GOGC=") // as a user runs it; the Makefile sets it
 		want, err := c.Output()
 		succeed(b, err)

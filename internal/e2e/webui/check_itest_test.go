@@ -30,7 +30,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	checking "gavel/verify/page"
 	"gavel/verify/tlog"
 )
@@ -183,7 +183,7 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 	var first string // a transcript that the replay reaches before it stops at the forged draw
 	address, dir := serveLog(t, audittest.Options{Seed: 8}, forgeLastDraw, func(_ testing.TB, log *audittest.Served) {
 		at := slices.IndexFunc(log.Items, func(item raftfsm.Item) bool { return item.Certified != nil })
-		first = evidence.TranscriptPath(log.Items[at].Certified.Transcript)
+		first = logleaves.TranscriptPath(log.Items[at].Certified.Transcript)
 	})
 	name, _ = changeByte(t, filepath.Join(dir, first))
 	changeByte(t, filepath.Join(dir, "tile", "entries", "*", "*"))

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -57,7 +57,7 @@ func (b *Books) Period(states tlog.Source) *audit.Period {
 // Begin resets b, so that a replay of the log can start from the farm state s. That state must be from before the
 // statement's month. e is the published part of the log (the epoch) that ends with s. If s is nil, the replay starts
 // from the farm's beginning.
-func (b *Books) Begin(s *raftfsm.State, e *evidence.Epoch) {
+func (b *Books) Begin(s *raftfsm.State, e *logleaves.Epoch) {
 	*b = Books{month: b.month, accounts: b.accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}, state: s}
 	b.csv = csv.NewWriter(&b.text)
 	b.err = b.csv.Write(header)

@@ -23,7 +23,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -228,7 +228,7 @@ func TestBooksGoOnFromAnyState(t *testing.T) {
 		}
 		if december.Compare(time.UnixMilli(a.WallMillis)) < 0 && a.Index%7 == 0 {
 			b := NewBooks(december)
-			b.Begin(s, &evidence.Epoch{Last: a.Index})
+			b.Begin(s, &logleaves.Epoch{Last: a.Index})
 			all = append(all, b)
 		}
 	})

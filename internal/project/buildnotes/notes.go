@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/base/hostos"
 )
 
@@ -46,7 +46,7 @@ type Notes struct {
 func Open(ctx context.Context, top string, cluster [32]byte) *Notes {
 	n := &Notes{farm: hex.EncodeToString(cluster[:8]) + "-"}
 	home := top
-	if out, err := checkout.Git(ctx, top, "rev-parse", "--absolute-git-dir", "--show-prefix").Output(); err == nil {
+	if out, err := gitcheckout.Git(ctx, top, "rev-parse", "--absolute-git-dir", "--show-prefix").Output(); err == nil {
 		home, n.prefix, _ = strings.Cut(string(out), "\n")
 		n.dirs = append(n.dirs, filepath.Join(home, "gavel-runs"))
 	}

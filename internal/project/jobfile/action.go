@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/proof/lineage"
 )
 
@@ -56,9 +56,9 @@ func (j *Job) Locks() []string {
 }
 
 // Downloads returns the files that the job fetches. It omits those that gavel run refuses.
-func (j *Job) Downloads() (all []lockfile.Download) {
+func (j *Job) Downloads() (all []packagelocks.Download) {
 	for _, text := range j.values("fetch") {
-		if d, err := lockfile.ParseDownload(text); err == nil {
+		if d, err := packagelocks.ParseDownload(text); err == nil {
 			all = append(all, d)
 		}
 	}

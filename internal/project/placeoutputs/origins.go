@@ -3,7 +3,7 @@ package placeoutputs
 import (
 	"bytes"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/project/upload"
 )
 
@@ -54,7 +54,7 @@ func (pl *placer) isInput(p string) bool {
 	return pl.input(p) != ""
 }
 
-func (pl *placer) inGit(p string) checkout.File {
+func (pl *placer) inGit(p string) gitcheckout.File {
 	f, _ := pl.git().Lookup(pl.resolved(p))
 	return f
 }

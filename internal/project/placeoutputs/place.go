@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/project/upload"
 )
 
@@ -74,9 +74,9 @@ func (t *Target) Add(results []upload.Made) (Left, error) {
 // placer writes the results of one build.
 type placer struct {
 	*Target
-	root    *os.Root                  // no link leads a result out of it
-	git     func() *checkout.Checkout // returns nil if git cannot tell
-	written map[string]string         // the directory's record
+	root    *os.Root                     // no link leads a result out of it
+	git     func() *gitcheckout.Checkout // returns nil if git cannot tell
+	written map[string]string            // the directory's record
 	left    Left
 
 	prepared map[string]string // the temporary file of each result; see prepare
@@ -90,8 +90,8 @@ func (t *Target) open() (*placer, error) {
 		return nil, err
 	}
 	pl := &placer{Target: t, root: root, written: map[string]string{}, prepared: map[string]string{}, saved: map[string]error{}}
-	pl.git = sync.OnceValue(func() *checkout.Checkout {
-		c, _ := checkout.Open(context.Background(), t.dir) // results are placed after Ctrl-C too
+	pl.git = sync.OnceValue(func() *gitcheckout.Checkout {
+		c, _ := gitcheckout.Open(context.Background(), t.dir) // results are placed after Ctrl-C too
 		return c
 	})
 	maps.Copy(pl.written, readRecord(directoryRecord(t.dir)))

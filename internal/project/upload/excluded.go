@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/verify/diff"
 )
@@ -71,7 +71,7 @@ func (s *selection) reportGitFindings(say func(format string, args ...any), entr
 		say("warning: these files are pointers of Git LFS, so the build does not get their content: %s. `git lfs pull` fetches it", words.Paths(s.pointers))
 	}
 	if s.checkout != nil && len(s.checkout.Empty) > 0 {
-		say("warning: these submodules are empty: %s. `%s` fetches them", words.Paths(s.checkout.Empty), checkout.FetchSubmodules)
+		say("warning: these submodules are empty: %s. `%s` fetches them", words.Paths(s.checkout.Empty), gitcheckout.FetchSubmodules)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -30,14 +30,14 @@ func isPointer(head []byte) bool {
 // openCheckout returns git's information about the directory, or nil if it is not a checkout. An error from git is
 // returned only if o.Git is set or the action has a source. Otherwise the directory is treated as no checkout, so
 // its .git and all known secrets stay at home.
-func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
+func (o *Inputs) openCheckout(ctx context.Context) (*gitcheckout.Checkout, error) {
 	if o.Whole {
 		return nil, nil
 	}
 	if o.Scope.listed() {
 		return o.Scope.Listing.checkout, nil
 	}
-	c, err := checkout.Open(ctx, o.Dir)
+	c, err := gitcheckout.Open(ctx, o.Dir)
 	if c != nil && o.Git {
 		err = c.Unread
 	}
@@ -88,7 +88,7 @@ func (s *selection) restoreLineEnds(entries []tree.Entry) error {
 
 // setCommitVariables sets the environment variables that give the build its commit's time and description. It keeps the
 // values that the user or the image has already set.
-func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) error {
+func (o *Inputs) setCommitVariables(ctx context.Context, c *gitcheckout.Checkout) error {
 	if c == nil || c.Commit == "" {
 		return nil
 	}

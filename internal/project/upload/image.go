@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 	"gavel/internal/project/safegitconfig"
 )
@@ -26,7 +26,7 @@ func (o *Observer) SelectImage(ctx context.Context, dir string) (instead map[str
 		return nil, nil, errors.New("it is a farm's directory, a part of one or a git directory, and everybody who may submit builds could read it")
 	}
 	s := &selection{dir: dir}
-	s.checkout, _ = checkout.Open(ctx, dir) // without git's answer, no file counts as tracked
+	s.checkout, _ = gitcheckout.Open(ctx, dir) // without git's answer, no file counts as tracked
 	if err := s.findTop(); err != nil {
 		return nil, nil, err
 	}

@@ -6,14 +6,14 @@ import (
 	"io/fs"
 	"os"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // Listing names the files of a directory at one moment. Several uploads of that directory can share it, so that git is
 // asked once, and no upload walks through the files of the others. It has no content: each upload reads its own files.
 type Listing struct {
 	Files    []string // and links
-	checkout *checkout.Checkout
+	checkout *gitcheckout.Checkout
 }
 
 // List lists the files that an upload without a Scope would consider. A directory that cannot be read is listed with a slash

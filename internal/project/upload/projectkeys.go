@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"gavel/cas/tree/secret"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 )
 
@@ -61,5 +61,5 @@ func trackedIn(dir string) map[string]bool {
 
 // askGit runs git in dir, and returns its output.
 func askGit(dir string, args ...string) ([]byte, error) {
-	return checkout.Git(context.Background(), dir, args...).Output()
+	return gitcheckout.Git(context.Background(), dir, args...).Output()
 }

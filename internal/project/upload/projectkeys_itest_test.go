@@ -5,7 +5,7 @@ package upload
 import (
 	"testing"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/testkit/files"
 )
 
@@ -18,7 +18,7 @@ func TestTrackedFiles(t *testing.T) {
 	files.GitIn(t, dir, "init", "-q")
 	files.GitIn(t, dir, "add", "sub/a key", "top")
 	for at, want := range map[string]map[string]bool{dir: {"sub/a key": true, "sub/new": false, "top": true}, dir + "/sub": {"a key": true, "new": false, "top": false}} {
-		c, err := checkout.Open(t.Context(), at)
+		c, err := gitcheckout.Open(t.Context(), at)
 		if err != nil {
 			t.Fatal(err)
 		}

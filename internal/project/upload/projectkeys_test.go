@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/testkit/files"
 	"gavel/verify/keys"
 )
@@ -49,7 +49,7 @@ func TestKeysOfTheProject(t *testing.T) {
 		if c.git != nil {
 			files.GitIn(t, dir, "init", "-q")
 			files.GitIn(t, dir, append([]string{"add"}, c.git...)...)
-			if s.checkout, err = checkout.Open(t.Context(), dir); err != nil {
+			if s.checkout, err = gitcheckout.Open(t.Context(), dir); err != nil {
 				t.Fatal(err)
 			}
 		}

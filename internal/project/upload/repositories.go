@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 // A git directory holds the stash, reflogs, dropped commits, hooks and credentials. So no upload copies one, unless the
-// project tracks its files. The upload gets a directory that package checkout has written instead.
+// project tracks its files. The upload gets a directory that package gitcheckout has written instead.
 
 // skipGitDir reports whether p is an untracked git directory, or the file or link .git that leads to one. It records p.
 func (s *selection) skipGitDir(p string, isDir bool) bool {
@@ -33,11 +33,11 @@ func (s *selection) skipGitDir(p string, isDir bool) bool {
 
 // openNested returns git's information about a clone at dir that s.checkout does not cover, or nil. Such a clone lies in
 // a directory that git ignores, or in an upload that is no checkout.
-func (s *selection) openNested(dir string) *checkout.Checkout {
+func (s *selection) openNested(dir string) *gitcheckout.Checkout {
 	if dir == "." || s.commit || s.checkout.HasRepository(dir) || !exists(filepath.Join(s.dir, dir), gitDirectory) {
 		return nil
 	}
-	c, _ := checkout.Open(context.Background(), filepath.Join(s.dir, dir)) // writeGitDirs names a clone that git cannot read
+	c, _ := gitcheckout.Open(context.Background(), filepath.Join(s.dir, dir)) // writeGitDirs names a clone that git cannot read
 	return c
 }
 
@@ -83,7 +83,7 @@ func (s *selection) addGitDirs(ctx context.Context, entries []tree.Entry, epoch 
 }
 
 // writeGitDirs writes the replacements of s.clones and s.bare into a temporary directory, at their paths in the upload. It
-// returns that directory, or "" if there is no repository. size is as in checkout.Upload.
+// returns that directory, or "" if there is no repository. size is as in gitcheckout.Upload.
 func (s *selection) writeGitDirs(ctx context.Context, epoch int64, size func(p string) (int64, bool)) (to string, err error) {
 	if len(s.clones)+len(s.bare) == 0 {
 		return "", nil
@@ -110,7 +110,7 @@ func (s *selection) writeGitDirs(ctx context.Context, epoch int64, size func(p s
 		if err != nil {
 			return "", err
 		}
-		files, err := checkout.BareFiles(ctx, filepath.Join(s.dir, p), packDir)
+		files, err := gitcheckout.BareFiles(ctx, filepath.Join(s.dir, p), packDir)
 		if err := errors.Join(err, writeFiles(filepath.Join(to, p), files)); err != nil {
 			return "", err
 		}
@@ -136,7 +136,7 @@ func (s *selection) writeClone(ctx context.Context, dir, to string, epoch int64,
 		s.unreadGit = append(s.unreadGit, own)
 		return nil
 	}
-	u := checkout.Upload{
+	u := gitcheckout.Upload{
 		Epoch: epoch, AsCheckedOut: !s.byGit,
 		Size:  func(p string) (int64, bool) { return size(path.Join(top, p)) },
 		Wants: func(p string) bool { return p == inside },

@@ -15,7 +15,7 @@ import (
 	"gavel/cas/tree/ignore"
 	"gavel/cas/tree/mtimes"
 	"gavel/cas/tree/secret"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 	"gavel/internal/project/safegitconfig"
 	"gavel/internal/proof/lineage"
@@ -44,10 +44,10 @@ type selection struct {
 	temporary string
 	unlike    []string // files with another content than the commit's
 
-	checkout *checkout.Checkout // nil if git knows nothing of dir
-	byGit    bool               // what git ignores stays behind
-	ignored  []string           // the topmost paths that git ignores; a directory's ends with a slash
-	added    []string           // directories above outputs
+	checkout *gitcheckout.Checkout // nil if git knows nothing of dir
+	byGit    bool                  // what git ignores stays behind
+	ignored  []string              // the topmost paths that git ignores; a directory's ends with a slash
+	added    []string              // directories above outputs
 
 	levels  map[string]level // by directory
 	offsets map[string]int64 // set once all files are known
@@ -97,7 +97,7 @@ type level struct {
 	asked     bool // a line of IgnoreName asks for the directory, or for one above it
 	inGitDir  bool // the directory is a git directory that the project tracks, or lies in one
 	// nested is the clone at nestedAt, if the directory lies in one that selection.checkout does not cover.
-	nested   *checkout.Checkout
+	nested   *gitcheckout.Checkout
 	nestedAt string
 }
 

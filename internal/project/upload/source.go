@@ -13,7 +13,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/safegitconfig"
 	"gavel/verify/attest"
@@ -76,7 +76,7 @@ func (o *Inputs) selectCommit(ctx context.Context, progress func(tree.Progress))
 
 // commitSelection returns a selection for one scan of a commit's checkout. kept lists the private keys that the commit
 // contains.
-func (o *Inputs) commitSelection(c *checkout.Checkout, kept []string) *selection {
+func (o *Inputs) commitSelection(c *gitcheckout.Checkout, kept []string) *selection {
 	return &selection{dir: o.Dir, commit: true, checkout: c, byGit: o.Git && c != nil, kept: kept}
 }
 
@@ -140,7 +140,7 @@ func (o *Inputs) notClean(ctx context.Context, commit string, s *selection) erro
 
 // git runs git in the directory and returns its output, or "" if it fails.
 func (o *Inputs) git(ctx context.Context, args ...string) string {
-	out, err := checkout.Git(ctx, o.Dir, args...).Output()
+	out, err := gitcheckout.Git(ctx, o.Dir, args...).Output()
 	if err != nil {
 		return ""
 	}
@@ -157,7 +157,7 @@ func (o *Inputs) status(ctx context.Context, s *selection) []string {
 	for _, p := range slices.Concat(s.farms, s.keys) {
 		filter = append(filter, ":(exclude,literal)"+p)
 	}
-	lines, _ := checkout.Status(ctx, o.Dir, filter...) // the refusal stands without them
+	lines, _ := gitcheckout.Status(ctx, o.Dir, filter...) // the refusal stands without them
 	return lines
 }
 

@@ -11,7 +11,7 @@ import (
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. If other builds made some of the inputs, get this file with gavel download"
@@ -53,7 +53,7 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	cluster, _ := shortid.Whole(b.Cluster) // without a summary it is unknown, and names no farm
 	o := Options{Cluster: g.Cluster, Trust: g.Trust(cluster), Bar: g.Bar()}
 	if status := g.Parts[dossier.FileStatus]; status != nil {
-		if list, err := io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
+		if list, err := io.ReadAll(io.NewSectionReader(status, 0, logleaves.MaxStatusBytes+1)); err != nil {
 			return nil, err
 		} else if len(list) > 0 {
 			o.StatusLists = [][]byte{list}

@@ -18,7 +18,7 @@ import (
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // Today is a callback that asks a running farm for the steps that led to a file. If the farm has no steps that this user may read, the
@@ -69,7 +69,7 @@ func (r *Request) listsWithdrawal(id string) bool {
 	}
 	build, _ := shortid.Whole(id) // an invalid id gives zeros, which match no build
 	return slices.ContainsFunc(o.StatusLists, func(raw []byte) (listed bool) {
-		if list, err := evidence.ReadUnverifiedStatus(raw); err == nil {
+		if list, err := logleaves.ReadUnverifiedStatus(raw); err == nil {
 			_, _, listed = list.Withdrawn(build)
 		}
 		return listed
@@ -125,7 +125,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 		return Options{}, err
 	}
 	if d.Status == nil {
-		if beside, _ := readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes); len(beside) > 0 { // the bundle check reports a missing list
+		if beside, _ := readBeside(filepath.Join(dir, dossier.FileStatus), logleaves.MaxStatusBytes); len(beside) > 0 { // the bundle check reports a missing list
 			d.StatusLists = [][]byte{beside}
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/policy"
 )
 
@@ -246,7 +246,7 @@ func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
 	early := honest.prove("app")
 	must(honest.World.Challenge(withdrawn, audittest.FindsOther))
 	seen := honest.prove("app").Status
-	size := func(status []byte) uint64 { return must(evidence.ReadUnverifiedStatus(status)).Size }
+	size := func(status []byte) uint64 { return must(logleaves.ReadUnverifiedStatus(status)).Size }
 	for i := 0; size(hiding.All().Status) <= size(seen); i++ {
 		hiding.Alone(once, task{Out: files{"other": fmt.Sprint(i)}, In: files{"n": fmt.Sprint(i)}})
 	}

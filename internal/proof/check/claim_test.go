@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/api/action"
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/base/pipefail"
 	"gavel/verify/attest"
 )
@@ -268,7 +268,7 @@ func TestPackagesMaySetOnlyTheirOwnVariables(t *testing.T) {
 		{"NODE_OPTIONS", "", "--require /build/deps/npm/headers.cjs", false, true},
 		{"NODE_OPTIONS", "", "--require /build/deps/npm/headers.cjs --inspect", false, false},
 	} {
-		if got := lockfile.MaySet(c.name, c.was, c.is, c.own); got != c.want {
+		if got := packagelocks.MaySet(c.name, c.was, c.is, c.own); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}
 	}

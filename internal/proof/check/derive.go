@@ -180,7 +180,7 @@ type jobStep struct {
 	*step
 	files  map[string]lineage.File // its inputs, by their paths among the sources
 	dirs   map[string]lineage.Sum  // the digests of its directories, likewise
-	copied []string                // the files that lockfile.CopyCommand would put among the sources
+	copied []string                // the files that packagelocks.CopyCommand would put among the sources
 	image  []byte                  // the configuration of its image, if the evidence has it
 	filled map[string]bool         // the cache of filledDirs
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/base/symlinks"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -59,8 +59,8 @@ func (d *derivation) selects(name string) bool {
 		return true
 	}
 	_, had := d.filled.files[name]
-	inLockDir := func(dir string) bool { return path.Dir(name) == dir && lockfile.Is(name) }
-	return had && (len(j.Locks()) == 0 && lockfile.FoundAt(name) || slices.ContainsFunc(j.Locks(), inLockDir))
+	inLockDir := func(dir string) bool { return path.Dir(name) == dir && packagelocks.Is(name) }
+	return had && (len(j.Locks()) == 0 && packagelocks.FoundAt(name) || slices.ContainsFunc(j.Locks(), inLockDir))
 }
 
 // committed returns a file of the commit as an input, in the form in which the step had it.

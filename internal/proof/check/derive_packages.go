@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/lockfile"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
@@ -35,17 +35,17 @@ func (d *derivation) fillInPackages(env, own map[string]string) {
 	ran := d.filled.recipe
 	d.Packages, d.PackageRoot = slices.Clone(ran.Packages), ran.PackageRoot
 	for _, v := range ran.Env {
-		if _, overridden := own[v.Name]; lockfile.MaySet(v.Name, env[v.Name], v.Value, overridden) {
+		if _, overridden := own[v.Name]; packagelocks.MaySet(v.Name, env[v.Name], v.Value, overridden) {
 			env[v.Name] = v.Value
-			d.uncheckedPackages = d.uncheckedPackages || !lockfile.KeepsChecks(v.Name, v.Value)
+			d.uncheckedPackages = d.uncheckedPackages || !packagelocks.KeepsChecks(v.Name, v.Value)
 		}
 	}
 	if _, fetchesGo := own["GOTOOLCHAIN"]; fetchesGo && env["GOTOOLCHAIN"] != "local" { // go.sum does not have the toolchain
 		d.uncheckedPackages = true
 	}
-	isForeign := func(name string) bool { return !lockfile.MayCopy(name) && !slices.Contains(d.job.Locks(), name) }
+	isForeign := func(name string) bool { return !packagelocks.MayCopy(name) && !slices.Contains(d.job.Locks(), name) }
 	if len(d.filled.copied) > 0 && !slices.ContainsFunc(d.filled.copied, isForeign) {
-		d.Argv, d.uncheckedPackages = slices.Concat(lockfile.CopyCommand, d.Argv), true
+		d.Argv, d.uncheckedPackages = slices.Concat(packagelocks.CopyCommand, d.Argv), true
 	}
 }
 
@@ -53,7 +53,7 @@ func (d *derivation) fillInPackages(env, own map[string]string) {
 func (d *derivation) listDownloads() {
 	for _, download := range d.job.Downloads() {
 		d.Packages = append(d.Packages, attest.Dependency{
-			URL:    lockfile.PackageURL(path.Base(download.Path), download.URL, hex.EncodeToString(download.SHA256[:])),
+			URL:    packagelocks.PackageURL(path.Base(download.Path), download.URL, hex.EncodeToString(download.SHA256[:])),
 			Digest: attest.Digest{SHA256: download.SHA256, SizeBytes: d.files[download.Path].SizeBytes},
 		})
 	}
@@ -64,10 +64,10 @@ func (d *derivation) listDownloads() {
 // takesPackages reports whether gavel run may fetch packages for the job.
 func (d *derivation) takesPackages(env map[string]string) bool {
 	if locks := d.job.Locks(); len(locks) > 0 {
-		return !strings.EqualFold(locks[0], lockfile.None)
+		return !strings.EqualFold(locks[0], packagelocks.None)
 	}
 	for name := range d.files {
-		if lockfile.FoundAt(name) {
+		if packagelocks.FoundAt(name) {
 			return true
 		}
 	}

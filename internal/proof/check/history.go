@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/verify/gitsource"
 )
 
@@ -20,7 +20,7 @@ var describedID = regexp.MustCompile(`-[0-9]+-g([0-9a-f]{7,64})$`)
 // historyOf returns the functions that ask the clone in the directory top about a commit.
 func historyOf(ctx context.Context, top, commit string) history {
 	ask := func(args ...string) (string, error) {
-		out, err := checkout.Git(ctx, top, args...).Output()
+		out, err := gitcheckout.Git(ctx, top, args...).Output()
 		if err != nil {
 			return "", fmt.Errorf("git %s fails in the clone: %w", args[0], err)
 		}
@@ -56,7 +56,7 @@ func historyOf(ctx context.Context, top, commit string) history {
 
 // reaches reports whether HEAD or a reference of the clone reaches a commit. The stash does not count.
 func reaches(ctx context.Context, clone, commit string) (bool, error) {
-	unreached, err := checkout.Git(ctx, clone, "rev-list", "--max-count=1", commit, "--not", "--exclude=refs/stash", "--all", "--").Output()
+	unreached, err := gitcheckout.Git(ctx, clone, "rev-list", "--max-count=1", commit, "--not", "--exclude=refs/stash", "--all", "--").Output()
 	if err != nil {
 		if _, err := gitsource.At(ctx, clone, "HEAD"); err != nil { // it says why the directory is no clone
 			return false, err
@@ -68,6 +68,6 @@ func reaches(ctx context.Context, clone, commit string) (bool, error) {
 
 // headOf returns the commit that a clone has checked out, or "".
 func headOf(ctx context.Context, clone string) string {
-	out, _ := checkout.Git(ctx, clone, "rev-parse", "--verify", "--quiet", "HEAD").Output() // a bare clone may have none
+	out, _ := gitcheckout.Git(ctx, clone, "rev-parse", "--verify", "--quiet", "HEAD").Output() // a bare clone may have none
 	return strings.TrimSpace(string(out))
 }

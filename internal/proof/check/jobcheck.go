@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -103,7 +103,7 @@ func (m *matcher) noteFilled(r *Report, d *derivation) {
 		r.addDoubt(headline.Incomplete, fmt.Sprintf("the evidence lacks the configuration of the image %.19s, so the variables of job %s cannot be compared with the commit. Prove the file again with gavel prove FILE --source CLONE", d.Root, job))
 	}
 	if submodule := m.unseenSubmodule(d); submodule != "" && len(d.git.files) == 0 { // a .git names the submodules' commits
-		r.addDoubt(headline.NoSubmodule, fmt.Sprintf("job %s may read the submodule %s, whose files the clone lacks: run %s", job, quoted(submodule), checkout.FetchSubmodules))
+		r.addDoubt(headline.NoSubmodule, fmt.Sprintf("job %s may read the submodule %s, whose files the clone lacks: run %s", job, quoted(submodule), gitcheckout.FetchSubmodules))
 	}
 }
 
@@ -186,7 +186,7 @@ func (m *matcher) cure(q *inquiry, d *derivation) string {
 	case !ran.recipe.LaterInputs:
 		return "an older gavel has submitted the step, so this gavel cannot compare it with the commit: run the job again"
 	case submodule != "":
-		return fmt.Sprintf("the clone lacks the submodule %s: run %s", quoted(submodule), checkout.FetchSubmodules)
+		return fmt.Sprintf("the clone lacks the submodule %s: run %s", quoted(submodule), gitcheckout.FetchSubmodules)
 	case slices.ContainsFunc(slices.Collect(maps.Keys(ran.files)), isPack):
 		return "the step had the whole history in .git, which cannot be compared. Remove the line !/.git from " + ignoreName
 	case q.proof.Commit != "" && q.proof.Commit != m.Commit:

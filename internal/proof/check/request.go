@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 	"gavel/verify/gitsource"
@@ -53,7 +53,7 @@ func (r *Request) open(ctx context.Context) (*Checkout, error) {
 	case r.Tag == "":
 		return OpenCheckout(ctx, r.Source)
 	}
-	found, err := checkout.FindTag(ctx, r.Source, r.Tag)
+	found, err := gitcheckout.FindTag(ctx, r.Source, r.Tag)
 	if err != nil {
 		return nil, err
 	}
@@ -80,13 +80,13 @@ func openCheckout(ctx context.Context, dir, revision string) (*Checkout, error) 
 	out := newCheckout(c.ID, c.Dir, files)
 	out.unfetched = c.Unfetched
 	out.read = func(name string) []byte {
-		if raw := checkout.Show(ctx, top, c.ID, name); sha256.Sum256(raw) == files[name].sum {
+		if raw := gitcheckout.Show(ctx, top, c.ID, name); sha256.Sum256(raw) == files[name].sum {
 			return raw
 		}
 		return nil
 	}
 	out.deriveGit = func(dir string, u *upload) (smallGit, error) {
-		d, err := checkout.Derive(ctx, top, c.ID, dir, checkout.Seen{Sizes: u.sizes, Sums: u.git})
+		d, err := gitcheckout.Derive(ctx, top, c.ID, dir, gitcheckout.Seen{Sizes: u.sizes, Sums: u.git})
 		git := smallGit{files: map[string]lineage.Digest{}, lacks: d.Lacks, otherHistory: d.OtherHistory}
 		for name, digest := range d.Files {
 			git.files[name] = lineage.Digest(digest)

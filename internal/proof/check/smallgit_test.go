@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"gavel/api/action"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 )
 
 func sh(t *testing.T, dir, script string) {
@@ -46,8 +46,8 @@ func uploadOf(t *testing.T, dir string, epoch int64) files {
 		}
 		return err
 	}))
-	u := checkout.Upload{Epoch: epoch, Wants: func(string) bool { return true }, Size: func(p string) (int64, bool) { n, ok := sizes[p]; return n, ok }}
-	for name, content := range must(must(checkout.Open(t.Context(), dir)).GitFiles(t.Context(), u)) {
+	u := gitcheckout.Upload{Epoch: epoch, Wants: func(string) bool { return true }, Size: func(p string) (int64, bool) { n, ok := sizes[p]; return n, ok }}
+	for name, content := range must(must(gitcheckout.Open(t.Context(), dir)).GitFiles(t.Context(), u)) {
 		in[name] = string(content)
 	}
 	return in

@@ -31,8 +31,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 func must[T any](value T, err error) T {
@@ -329,8 +329,8 @@ func blowUp(t *testing.T, size int, maxBytes uint64, match *regexp.Regexp, every
 	served := must(w.Serve())
 	p = new(*file)
 	p.Genesis = wire.Encode(w.Genesis)
-	list := must(evidence.ReadUnverifiedStatus(must(served.Status(uint64(len(served.Leaves)), [32]byte{}))))
-	list.Events = slices.DeleteFunc(list.Events, func(e evidence.Event) bool { return must(evidence.Read(e.Entry)).Roster == nil })[:1]
+	list := must(logleaves.ReadUnverifiedStatus(must(served.Status(uint64(len(served.Leaves)), [32]byte{}))))
+	list.Events = slices.DeleteFunc(list.Events, func(e logleaves.Event) bool { return must(logleaves.Read(e.Entry)).Roster == nil })[:1]
 	note, _, _ := bytes.Cut(must(served.Status(list.Size, [32]byte{})), []byte(`"status":`))
 	b.json("rosters", must(list.Bytes()), func(changed []byte) { p.Status = slices.Concat(note, []byte(`"status":`), changed, []byte("}")) })
 	// The parts of a release's builds go the same way as those of a file's.

@@ -12,8 +12,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 // maxFileBytes limits the size of a file's provenance. A provenance contains one command, which takes at most a few
@@ -37,7 +37,7 @@ type Claims struct {
 // Check verifies a file's provenance, and returns its claims. The provenance must be signed with a key of the cluster
 // that was not revoked. events must come from a status list that the caller has verified. The bundle must be in
 // canonical form, so any changed byte fails the check.
-func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*Claims, error) {
+func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []logleaves.Event) (*Claims, error) {
 	r, replaced, err := verifyBundle(bundle, file, g, events)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidenc
 }
 
 // verifyBundle checks that a bundle is in canonical form, is about the given file, and is signed with a key of the cluster.
-func verifyBundle(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (_ *attest.Report, keyReplaced bool, _ error) {
+func verifyBundle(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []logleaves.Event) (_ *attest.Report, keyReplaced bool, _ error) {
 	if len(bundle) > maxFileBytes {
 		return nil, false, fmt.Errorf("the file's provenance has %d bytes, but the limit is %d", len(bundle), maxFileBytes)
 	}
@@ -82,14 +82,14 @@ func verifyBundle(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []
 }
 
 // signerOf returns the key of the cluster that a bundle names.
-func signerOf(bundle []byte, g *raftfsm.Genesis, events []evidence.Event) (pkix []byte, replaced bool, err error) {
+func signerOf(bundle []byte, g *raftfsm.Genesis, events []logleaves.Event) (pkix []byte, replaced bool, err error) {
 	named, _ := attest.Hint(bundle)
 	present := g.ClusterKey
 	if keys.ID(present) == named {
 		pkix = present
 	}
 	for _, e := range events {
-		l, err := evidence.Read(e.Entry)
+		l, err := logleaves.Read(e.Entry)
 		if err == nil {
 			present, err = l.ClusterKeyAfter(present)
 		}

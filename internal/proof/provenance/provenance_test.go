@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 var app = sha256.Sum256([]byte("app"))
@@ -162,10 +162,10 @@ func TestCheck(t *testing.T) {
 func TestCheckFollowsTheClustersKey(t *testing.T) {
 	g, f, _ := sample()
 	statement, old, next := must(f.File(app, nil)), newKey(1), newKey(2)
-	after := func(newKey []byte) []evidence.Event {
+	after := func(newKey []byte) []logleaves.Event {
 		i := raftfsm.KeyItem{Role: raftfsm.RoleCluster}
 		i.OldKey, i.NewKey, i.Revoked = old.pkix(), newKey, newKey == nil
-		return []evidence.Event{{Entry: must(evidence.KeyLeaf(&i))}}
+		return []logleaves.Event{{Entry: must(logleaves.KeyLeaf(&i))}}
 	}
 	replaced := after(next.pkix())
 	if !must(Check(old.bundle(statement), app, g, replaced)).KeyReplaced || must(Check(next.bundle(statement), app, g, replaced)).KeyReplaced {

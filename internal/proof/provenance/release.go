@@ -15,7 +15,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // releaseSalt extracts the commit and the tag from the salt of a release job's action. Every version of the release
@@ -30,15 +30,15 @@ type releaseExternal struct {
 }
 
 type releaseInternal struct {
-	Cluster   evidence.Hex `json:"cluster"`
-	Simulated bool         `json:"simulated"`
-	Jobs      []releaseJob `json:"jobs"`
+	Cluster   logleaves.Hex `json:"cluster"`
+	Simulated bool          `json:"simulated"`
+	Jobs      []releaseJob  `json:"jobs"`
 }
 
 type releaseJob struct {
-	Action        evidence.Hex `json:"action"`
-	Build         evidence.Hex `json:"build"`
-	Confirmations int          `json:"confirmations"`
+	Action        logleaves.Hex `json:"action"`
+	Build         logleaves.Hex `json:"build"`
+	Confirmations int           `json:"confirmations"`
 }
 
 // Release returns one statement about the files of a release's jobs. Other machines must have reproduced each job. The
@@ -94,7 +94,7 @@ type ReleaseClaims struct {
 
 // CheckRelease verifies the statement about a release, in the same way as Check verifies a file's provenance. file is
 // the digest of any file of the release.
-func CheckRelease(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*ReleaseClaims, error) {
+func CheckRelease(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []logleaves.Event) (*ReleaseClaims, error) {
 	r, _, err := verifyBundle(bundle, file, g, events)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // The values of buildType. docs/spec/ATTESTATIONS.md describes their parameters.
@@ -95,11 +95,11 @@ type resource struct {
 
 // external is SLSA's externalParameters: the settings that the requester chose.
 type external struct {
-	Action           evidence.Hex      `json:"action"`
-	InputRoot        evidence.Hex      `json:"inputRoot"`
+	Action           logleaves.Hex     `json:"action"`
+	InputRoot        logleaves.Hex     `json:"inputRoot"`
 	Arguments        []string          `json:"arguments,omitzero"`
 	Environment      map[string]string `json:"environment,omitzero"`
-	Withheld         *evidence.Hex     `json:"withheld,omitempty"`
+	Withheld         *logleaves.Hex    `json:"withheld,omitempty"`
 	WorkingDirectory string            `json:"workingDirectory"`
 	OutputPaths      []string          `json:"outputPaths"`
 	OutputsAtRoot    bool              `json:"outputsAtRoot,omitempty"`
@@ -111,32 +111,32 @@ type external struct {
 
 type job struct {
 	*cirun.Run
-	Salt    evidence.Hex `json:"salt"`
-	Account evidence.Hex `json:"account"`
-	Payer   evidence.Hex `json:"payer"`
-	Had     step         `json:"step"`
-	Cached  bool         `json:"cached"`
+	Salt    logleaves.Hex `json:"salt"`
+	Account logleaves.Hex `json:"account"`
+	Payer   logleaves.Hex `json:"payer"`
+	Had     step          `json:"step"`
+	Cached  bool          `json:"cached"`
 }
 
 type step struct {
-	Build evidence.Hex `json:"build"`
-	Row   int          `json:"row"`
+	Build logleaves.Hex `json:"build"`
+	Row   int           `json:"row"`
 }
 
 // internal is SLSA's internalParameters: the facts about a build that the farm has established.
 type internal struct {
-	Cluster   evidence.Hex `json:"cluster"`
-	Simulated bool         `json:"simulated"`
+	Cluster   logleaves.Hex `json:"cluster"`
+	Simulated bool          `json:"simulated"`
 	step
-	Transcript     evidence.Hex `json:"transcript"`
-	Status         string       `json:"status"`
-	ExitCode       uint32       `json:"exitCode"`
-	Signal         uint32       `json:"signal"`
-	Verdict        string       `json:"verdict"`
-	Validators     int          `json:"validators"`
-	Confirmations  int          `json:"confirmations"`
-	Contradictions int          `json:"contradictions"`
-	Warm           bool         `json:"warm,omitempty"`
+	Transcript     logleaves.Hex `json:"transcript"`
+	Status         string        `json:"status"`
+	ExitCode       uint32        `json:"exitCode"`
+	Signal         uint32        `json:"signal"`
+	Verdict        string        `json:"verdict"`
+	Validators     int           `json:"validators"`
+	Confirmations  int           `json:"confirmations"`
+	Contradictions int           `json:"contradictions"`
+	Warm           bool          `json:"warm,omitempty"`
 	// Steps and Weakest are set only in the provenance of a file. There, Verdict and the four fields after it describe the
 	// step Weakest.
 	Steps   int   `json:"steps,omitempty"`
@@ -238,7 +238,7 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 	d := &s.Predicate.BuildDefinition
 	d.BuildType, d.Dependencies = buildType, []resource{}
 	d.External = external{
-		Action: p.Action.SHA256, InputRoot: p.InputRoot.SHA256, Arguments: p.Argv, Withheld: (*evidence.Hex)(p.Withheld), WorkingDirectory: p.WorkingDirectory,
+		Action: p.Action.SHA256, InputRoot: p.InputRoot.SHA256, Arguments: p.Argv, Withheld: (*logleaves.Hex)(p.Withheld), WorkingDirectory: p.WorkingDirectory,
 		OutputPaths: append([]string{}, p.Outputs...), OutputsAtRoot: p.OutputsAtRoot, PlatformRoot: p.Platform, Test: p.Test, ClaimedSource: p.Source,
 	}
 	if p.Withheld == nil {

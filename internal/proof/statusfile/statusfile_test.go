@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/proof/statusfile"
 	"gavel/internal/testkit/audittest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // FuzzEvents compares the events that are found without a parser with those that the parser finds.
@@ -31,15 +31,15 @@ func FuzzEvents(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var found []evidence.Event
+		var found []logleaves.Event
 		for leaf, entry := range file.Events("") {
-			if _, err := evidence.Read(entry); err != nil {
+			if _, err := logleaves.Read(entry); err != nil {
 				return
 			}
-			found = append(found, evidence.Event{Leaf: leaf, Entry: entry})
+			found = append(found, logleaves.Event{Leaf: leaf, Entry: entry})
 		}
-		same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
-		if s, err := evidence.ReadUnverifiedStatus(raw); err == nil && !slices.EqualFunc(s.Events, found, same) {
+		same := func(a, b logleaves.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
+		if s, err := logleaves.ReadUnverifiedStatus(raw); err == nil && !slices.EqualFunc(s.Events, found, same) {
 			t.Fatalf("found %d events, and the list has %d", len(found), len(s.Events))
 		}
 	})

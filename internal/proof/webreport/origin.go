@@ -22,7 +22,7 @@ import (
 	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // Ending is the outcome of a check, which determines how the page displays the answer. Only Genuine is shown in green.
@@ -136,7 +136,7 @@ func (a *Answer) rejectUntrusted(given *dossier.Given, genesis, status []byte) b
 		a.setEnding(Rejected, "Not from the farm that you trust", "The record is of cluster %.6x, and you entered %.6x. Do not use the file.", id, *given.Cluster)
 		return true
 	}
-	_, _, err = evidence.Founders(g).Accepting(given.Recoveries...).OfStatus(status)
+	_, _, err = logleaves.Founders(g).Accepting(given.Recoveries...).OfStatus(status)
 	if recovery, ok := errors.AsType[*build.UnacceptedError](err); ok {
 		a.setEnding(Rejected, "Not verified: the farm was recovered", "Ask the farm's admin for the id of the recovery, which begins with %.4x, and enter it below.", recovery.ID)
 		return true

@@ -13,7 +13,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // PieceBytes is the size of each read from a file. Reads are large because every read in a browser is slow.
@@ -87,7 +87,7 @@ func optionsOf(given *dossier.Given) (o check.Options, err error) {
 	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries, AllowTrial: given.AllowTrial}, Bar: given.Bar()}
 	if given.Parts[dossier.FileStatus] != nil {
 		o.StatusLists = make([][]byte, 1)
-		if o.StatusLists[0], err = readPart(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
+		if o.StatusLists[0], err = readPart(given, dossier.FileStatus, logleaves.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
 			err = fmt.Errorf("%s is empty", dossier.FileStatus)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/compareresults"
 	"gavel/verify/diff"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // Log reads the files of a farm's transparency log.
@@ -52,7 +52,7 @@ func CompareManifests(ctx context.Context, store cas.Store, log Log, b *gavelv1.
 func (p *party) readDeliveredManifest(ctx context.Context, log Log) bool {
 	if p.manifest == nil && len(p.attempt.Manifest) == sha256.Size {
 		sum, m := build.ID(p.attempt.Manifest), new(build.Manifest)
-		raw, err := log.Read(ctx, evidence.ManifestPath(sum), build.MaxManifestBytes)
+		raw, err := log.Read(ctx, logleaves.ManifestPath(sum), build.MaxManifestBytes)
 		if err == nil && sha256.Sum256(raw) == sum && wire.Decode(raw, m) == nil {
 			p.manifest = m
 		}

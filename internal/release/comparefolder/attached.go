@@ -13,8 +13,8 @@ import (
 	"gavel/internal/proof/provenance"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 )
 
 var errOtherSubjects = errors.New("the signed statement's subjects are not the released files")
@@ -127,7 +127,7 @@ func signedClaims(p *lineage.Proof, bundle []byte) (*provenance.ReleaseClaims, e
 	if err != nil {
 		return nil, err
 	}
-	status, err := evidence.ReadUnverifiedStatus(p.Status) // the check of the proof has verified it
+	status, err := logleaves.ReadUnverifiedStatus(p.Status) // the check of the proof has verified it
 	if err != nil {
 		return nil, err
 	}

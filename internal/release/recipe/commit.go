@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/deps"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/ociimage"
@@ -79,21 +79,21 @@ func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 
 // open reads the commit of a tag, and returns its gavel.toml, or nil. The commit has no jobs yet.
 func open(ctx context.Context, dir, tag, file string) (_ *Commit, jobs []byte, _ error) {
-	t, err := checkout.FindTag(ctx, dir, tag)
+	t, err := gitcheckout.FindTag(ctx, dir, tag)
 	if err != nil {
 		return nil, nil, err
 	}
 	return openAt(ctx, t, file)
 }
 
-func openAt(ctx context.Context, t *checkout.Tag, file string) (_ *Commit, jobs []byte, _ error) {
+func openAt(ctx context.Context, t *gitcheckout.Tag, file string) (_ *Commit, jobs []byte, _ error) {
 	r, err := gitsource.OpenRepository(ctx, t.Top, t.Commit)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer r.Close()
 	c := &Commit{Tag: t.Name, ID: t.Commit, File: file, Named: file != "", clone: t.Top, top: path.Clean(t.Prefix), unpack: map[string]func() error{}}
-	committer := strings.Fields(checkout.Committer(string(r.Commit)))
+	committer := strings.Fields(gitcheckout.Committer(string(r.Commit)))
 	if len(committer) < 3 {
 		return nil, nil, fmt.Errorf("commit %.12s has no valid commit time in its committer line", c.ID)
 	}

@@ -18,7 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/project/upload"
 	"gavel/verify/gitsource"
 )
@@ -80,7 +80,7 @@ func (c *Commit) filesOf(ctx context.Context, dir string) (f *directory, err err
 		return nil, err
 	}
 	defer f.root.Close()
-	if err := f.addRepository(ctx, &walk{clone: c.clone, git: checkout.Committed{ID: c.ID, Tag: c.Tag}}, dir, nil); err != nil {
+	if err := f.addRepository(ctx, &walk{clone: c.clone, git: gitcheckout.Committed{ID: c.ID, Tag: c.Tag}}, dir, nil); err != nil {
 		return nil, fmt.Errorf("reading the directory %q of %s: %w", dir, c.Tag, err)
 	}
 	slices.SortFunc(f.entries, byPath)
@@ -95,7 +95,7 @@ type walk struct {
 	*gitsource.Repository
 	clone string // the directory on disk, in this repository's work tree, that corresponds to w.dir
 	at    string // the repository's path in the input tree: empty, or ending in a slash
-	git   checkout.Committed
+	git   gitcheckout.Committed
 
 	dir        string                    // the directory of the commit whose files become inputs
 	blobs      map[string]copied         // the input files' copies on disk, by git blob id
@@ -119,7 +119,7 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 	case err != nil:
 		return err
 	case e.Mode == modeSubmodule:
-		return f.addSubmodule(ctx, &walk{clone: w.clone, git: checkout.Committed{ID: e.ID}}, rest, rules)
+		return f.addSubmodule(ctx, &walk{clone: w.clone, git: gitcheckout.Committed{ID: e.ID}}, rest, rules)
 	case e.Mode != modeDirectory || rest != "":
 		return errors.New("the commit has no such directory")
 	}
@@ -142,7 +142,7 @@ func (f *directory) addGit(w *walk) error {
 		all[name] = inMemory(content)
 	}
 	for id, blob := range w.blobs {
-		all[checkout.ObjectPath(id)] = blob.asObject
+		all[gitcheckout.ObjectPath(id)] = blob.asObject
 	}
 	for name, open := range all {
 		d, err := digestOf(open)
@@ -161,7 +161,7 @@ func (b copied) asObject() (io.ReadCloser, error) {
 		return nil, err
 	}
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(errors.Join(checkout.WriteLoose(w, "blob", b.sizeBytes, in), in.Close())) }()
+	go func() { w.CloseWithError(errors.Join(gitcheckout.WriteLoose(w, "blob", b.sizeBytes, in), in.Close())) }()
 	return r, nil
 }
 
@@ -178,7 +178,7 @@ func digestOf(open opener) (cas.Digest, error) {
 
 func (f *directory) addSubmodule(ctx context.Context, w *walk, dir string, rules *ignore.Rules) error {
 	if _, err := os.Stat(filepath.Join(w.clone, ".git")); err != nil {
-		return fmt.Errorf("the submodule %q is not checked out: run `%s`", w.clone, checkout.FetchSubmodules)
+		return fmt.Errorf("the submodule %q is not checked out: run `%s`", w.clone, gitcheckout.FetchSubmodules)
 	}
 	return f.addRepository(ctx, w, dir, rules)
 }
@@ -225,14 +225,14 @@ func (f *directory) add(ctx context.Context, w *walk, e gitsource.Entry, rules *
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Dir})
 		_ = f.root.Mkdir(p, 0o700) // if Mkdir fails, f.create puts the directory's files elsewhere
 	}
-	t := checkout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut, Absent: leftOut}
+	t := gitcheckout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut, Absent: leftOut}
 	switch {
 	case e.Mode == modeDirectory:
 		_, err := f.addDirectory(ctx, w, e.ID, e.Name+"/", rules, leftOut)
 		return err
 	case leftOut:
 	case e.Mode == modeSubmodule:
-		err = f.addSubmodule(ctx, &walk{clone: filepath.Join(w.clone, filepath.FromSlash(e.Name)), at: p + "/", git: checkout.Committed{ID: e.ID}}, ".", rules)
+		err = f.addSubmodule(ctx, &walk{clone: filepath.Join(w.clone, filepath.FromSlash(e.Name)), at: p + "/", git: gitcheckout.Committed{ID: e.ID}}, ".", rules)
 	case e.Mode == modeLink:
 		err = f.addLink(w, &t)
 	default:
@@ -245,7 +245,7 @@ func (f *directory) add(ctx context.Context, w *walk, e gitsource.Entry, rules *
 	return nil
 }
 
-func (f *directory) addLink(w *walk, t *checkout.Tracked) error {
+func (f *directory) addLink(w *walk, t *gitcheckout.Tracked) error {
 	var target strings.Builder
 	size, err := w.Blob(t.ID, tree.MaxTargetBytes, &target)
 	if p := w.at + t.Path; tree.CheckLink(p, target.String()) != nil {
@@ -258,7 +258,7 @@ func (f *directory) addLink(w *walk, t *checkout.Tracked) error {
 	return err
 }
 
-func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) error {
+func (f *directory) addFile(ctx context.Context, w *walk, t *gitcheckout.Tracked) error {
 	out, err := f.create(w.at + t.Path)
 	if err != nil {
 		return err

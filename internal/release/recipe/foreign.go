@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/ociimage"
 	"gavel/internal/project/jobfile"
 )
@@ -12,7 +12,7 @@ import (
 // OpenForeign is like Open, but for a tag that was not released with gavel. It also returns the content of the commit's
 // gavel.toml, or nil. The commit has no jobs until the caller calls Adopt.
 func OpenForeign(ctx context.Context, dir, tag string) (_ *Commit, jobs []byte, _ error) {
-	t, err := checkout.FindTag(ctx, dir, tag)
+	t, err := gitcheckout.FindTag(ctx, dir, tag)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -20,7 +20,7 @@ func OpenForeign(ctx context.Context, dir, tag string) (_ *Commit, jobs []byte, 
 }
 
 // OpenForeignAt is OpenForeign for a commit that the caller has found. The clone need not have a tag of that name.
-func OpenForeignAt(ctx context.Context, t *checkout.Tag) (_ *Commit, jobs []byte, _ error) {
+func OpenForeignAt(ctx context.Context, t *gitcheckout.Tag) (_ *Commit, jobs []byte, _ error) {
 	c, jobs, err := openAt(ctx, t, "")
 	if err != nil {
 		return nil, nil, err

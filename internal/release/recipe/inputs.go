@@ -14,8 +14,8 @@ import (
 	"sync"
 
 	"gavel/cas"
-	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/project/upload"
 	"gavel/internal/release/comparefolder"
@@ -145,7 +145,7 @@ func (c *Commit) inLFS(ctx context.Context, clone, p string, d cas.Digest) opene
 		return err == nil && has == d
 	}
 	return func() (io.ReadCloser, error) {
-		stored, err := checkout.LFSPath(ctx, clone, d.Hash)
+		stored, err := gitcheckout.LFSPath(ctx, clone, d.Hash)
 		if err != nil {
 			return nil, err
 		}

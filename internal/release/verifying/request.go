@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/checkfailure"
@@ -54,10 +54,10 @@ func (e *NoCloneError) Error() string {
 
 // isNoClone reports whether a directory is neither in a work tree nor a bare clone. It is false if git cannot be run.
 func isNoClone(ctx context.Context, dir string) bool {
-	if checkout.InWorkTree(dir) {
+	if gitcheckout.InWorkTree(dir) {
 		return false
 	}
-	_, refused := errors.AsType[*exec.ExitError](checkout.Git(ctx, dir, "rev-parse", "--git-dir").Run())
+	_, refused := errors.AsType[*exec.ExitError](gitcheckout.Git(ctx, dir, "rev-parse", "--git-dir").Run())
 	return !IsFolder(dir) || refused && ctx.Err() == nil
 }
 

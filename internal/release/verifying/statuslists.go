@@ -14,7 +14,7 @@ import (
 	"gavel/internal/proof/statusfile"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -45,7 +45,7 @@ type statusList struct {
 // isFrom reports whether a status list claims to be from the given farm. The signatures are checked later.
 func (l *statusList) isFrom(farm build.ID) bool {
 	f, err := statusfile.Split(l.raw)
-	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
+	return err == nil && f.Says.Origin == logleaves.StatusOrigin(tlog.Origin(farm))
 }
 
 // SortAddresses separates URLs from file paths in r.Status and r.MoreStatus: URLs move to r.Logs, and paths to r.MoreStatus. A URL is an error if
@@ -85,7 +85,7 @@ func (r *Request) statusLists(ctx context.Context, read [][]byte) (*statusLists,
 func fetchList(ctx context.Context, log string, timeout time.Duration) (statusList, error) {
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
-	raw, err := tlog.HTTPSource(strings.TrimSuffix(log, "/"+evidence.StatusPath), nil).Read(ctx, evidence.StatusPath, evidence.MaxStatusBytes)
+	raw, err := tlog.HTTPSource(strings.TrimSuffix(log, "/"+logleaves.StatusPath), nil).Read(ctx, logleaves.StatusPath, logleaves.MaxStatusBytes)
 	return statusList{name: log, raw: raw, fetched: true}, err
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 )
 
 // Recovered returns the id of a recovery that leaves the first coordinator, and the farm's status list after it. The
@@ -35,7 +35,7 @@ func (s *Served) recovered(member build.Coordinator, key *Party, v build.Recover
 	v.Reason = "fire"
 	r := build.Roster{Version: 1, Members: []build.Coordinator{member}, Addresses: make([]build.Addresses, 1), Recovery: &v}
 	r.Endorsements = []build.Vouch{{Coordinator: w.Admin.ID, Signature: w.Admin.sign(r.SigningBytes(w.Cluster))}}
-	leaf, err := evidence.RosterLeaf(&raftfsm.RosterItem{Roster: r})
+	leaf, err := logleaves.RosterLeaf(&raftfsm.RosterItem{Roster: r})
 	if err != nil {
 		return id, nil, err
 	}

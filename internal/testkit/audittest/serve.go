@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -91,7 +91,7 @@ func (s *Served) Rechain() {
 
 // Derive makes leaves and files from entries, items and transcripts.
 func (s *Served) Derive() error {
-	s.Leaves, s.Of, s.Files = nil, nil, map[string][]byte{evidence.GenesisPath: wire.Encode(s.Genesis)}
+	s.Leaves, s.Of, s.Files = nil, nil, map[string][]byte{logleaves.GenesisPath: wire.Encode(s.Genesis)}
 	s.signer = s.World.clusterKeys[string(s.Genesis.ClusterKey)]
 	for i := range s.Items {
 		leaves, err := s.item(&s.Items[i])
@@ -103,20 +103,20 @@ func (s *Served) Derive() error {
 		}
 		s.Leaves = append(s.Leaves, leaves...)
 	}
-	root, err := evidence.TrustedRoot(s.Genesis, s.events())
+	root, err := logleaves.TrustedRoot(s.Genesis, s.events())
 	if err != nil {
 		return err
 	}
-	s.Files[evidence.TrustedRootPath] = root
+	s.Files[logleaves.TrustedRootPath] = root
 	return nil
 }
 
 // events are the leaves about keys and withdrawals.
-func (s *Served) events() []evidence.Event {
-	out := []evidence.Event{}
+func (s *Served) events() []logleaves.Event {
+	out := []logleaves.Event{}
 	for i, leaf := range s.Leaves {
-		if of, err := evidence.Read(leaf); err == nil && of.IsEvent() {
-			out = append(out, evidence.Event{Leaf: uint64(i), Entry: leaf})
+		if of, err := logleaves.Read(leaf); err == nil && of.IsEvent() {
+			out = append(out, logleaves.Event{Leaf: uint64(i), Entry: leaf})
 		}
 	}
 	return out
@@ -125,47 +125,47 @@ func (s *Served) events() []evidence.Event {
 // status returns the list of all changes of keys and withdrawals, signed like a checkpoint.
 func (s *Served) status(size uint64, root [32]byte) ([]byte, error) {
 	origin := tlog.Origin(s.Genesis.Digest())
-	list := evidence.Status{Type: evidence.TypeStatus, Origin: origin, Size: size, Root: root, Events: s.events()}
+	list := logleaves.Status{Type: logleaves.TypeStatus, Origin: origin, Size: size, Root: root, Events: s.events()}
 	raw, err := list.Bytes()
 	if err != nil {
 		return nil, err
 	}
-	note, err := s.note(evidence.StatusCheckpoint(origin, size, raw))
+	note, err := s.note(logleaves.StatusCheckpoint(origin, size, raw))
 	if err != nil {
 		return nil, err
 	}
-	return evidence.SignedStatus(raw, note)
+	return logleaves.SignedStatus(raw, note)
 }
 
 func (s *Served) item(item *raftfsm.Item) ([][]byte, error) {
 	if e := item.Epoch; e != nil {
-		var entries evidence.EpochEntries
+		var entries logleaves.EpochEntries
 		for i := range s.Entries {
 			if x := s.Entries[i]; x.Index >= e.First && x.Index <= e.Last {
 				entries = append(entries, x)
 			}
 		}
-		s.Files[evidence.EpochPath(e.Number)] = wire.Encode(&entries)
-		leaf, err := evidence.EpochLeaf(e)
+		s.Files[logleaves.EpochPath(e.Number)] = wire.Encode(&entries)
+		leaf, err := logleaves.EpochLeaf(e)
 		return [][]byte{leaf}, err
 	}
 	switch {
 	case item.Certified != nil:
 		return s.certified(item.Certified)
 	case item.Withdrawal != nil:
-		leaf, err := evidence.WithdrawalLeaf(item.Withdrawal)
+		leaf, err := logleaves.WithdrawalLeaf(item.Withdrawal)
 		return [][]byte{leaf}, err
 	case item.Key != nil:
 		if item.Key.Role == raftfsm.RoleCluster && len(item.Key.NewKey) > 0 {
 			s.signer = s.World.clusterKeys[string(item.Key.NewKey)]
 		}
-		leaf, err := evidence.KeyLeaf(item.Key)
+		leaf, err := logleaves.KeyLeaf(item.Key)
 		return [][]byte{leaf}, err
 	case item.Roster != nil:
-		leaf, err := evidence.RosterLeaf(item.Roster)
+		leaf, err := logleaves.RosterLeaf(item.Roster)
 		return [][]byte{leaf}, err
 	case item.Handover != nil:
-		leaf, err := evidence.HandoverLeaf(item.Handover)
+		leaf, err := logleaves.HandoverLeaf(item.Handover)
 		return [][]byte{leaf}, err
 	}
 	return nil, errors.New("an item of a kind that this version does not know")
@@ -173,18 +173,18 @@ func (s *Served) item(item *raftfsm.Item) ([][]byte, error) {
 
 func (s *Served) certified(item *raftfsm.CertifiedItem) ([][]byte, error) {
 	raw := s.Transcripts[item.Transcript]
-	s.Files[evidence.TranscriptPath(item.Transcript)] = raw
+	s.Files[logleaves.TranscriptPath(item.Transcript)] = raw
 	t := new(build.Transcript)
 	if err := wire.Decode(raw, t); err != nil {
 		return nil, err
 	}
-	content, _, delivered := evidence.DeliveredManifest(&t.Build)
+	content, _, delivered := logleaves.DeliveredManifest(&t.Build)
 	if !delivered {
-		leaf, err := evidence.BuildLeaf(item, t.Build.Verdict)
+		leaf, err := logleaves.BuildLeaf(item, t.Build.Verdict)
 		return [][]byte{leaf}, err
 	}
 	m := s.World.Manifests[content]
-	c, err := evidence.NewCertified(item, t, m)
+	c, err := logleaves.NewCertified(item, t, m)
 	if err != nil {
 		return nil, err
 	}
@@ -201,13 +201,13 @@ func (s *Served) certified(item *raftfsm.CertifiedItem) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	s.Files[evidence.ManifestPath(content)] = m.Bytes()
-	s.Files[evidence.SummaryPath(item.Build)] = leaves.Envelope
+	s.Files[logleaves.ManifestPath(content)] = m.Bytes()
+	s.Files[logleaves.SummaryPath(item.Build)] = leaves.Envelope
 	return leaves.All(), nil
 }
 
 // resummarise changes the summary with Summarise and signs it again.
-func (s *Served) resummarise(c *evidence.Certified, l *evidence.Leaves, sign func([]byte) ([]byte, error)) (err error) {
+func (s *Served) resummarise(c *logleaves.Certified, l *logleaves.Leaves, sign func([]byte) ([]byte, error)) (err error) {
 	summary := c.Summary(l.SummaryInput, l.LeftOut)
 	s.Summarise(summary)
 	if l.Summary, err = summary.Statement(); err != nil {
@@ -296,11 +296,11 @@ func (s *Served) Write(dir string) error {
 	if err := l.Publish(note); err != nil {
 		return err
 	}
-	if s.Files[evidence.StatusPath] == nil {
-		if s.Files[evidence.StatusPath], err = s.status(l.Size(), l.Root()); err != nil {
+	if s.Files[logleaves.StatusPath] == nil {
+		if s.Files[logleaves.StatusPath], err = s.status(l.Size(), l.Root()); err != nil {
 			return err
 		}
-		defer delete(s.Files, evidence.StatusPath)
+		defer delete(s.Files, logleaves.StatusPath)
 	}
 	if err := os.Remove(filepath.Join(dir, "sealed")); err != nil { // coordinators do not serve this file
 		return err

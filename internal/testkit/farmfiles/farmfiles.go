@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 )
 
 // New writes the files that gavel up makes before it starts a node.
 func New(t testing.TB, dir string) farmdir.Dir {
 	t.Helper()
-	d, s := farmdir.Dir(dir), &founding.Settings{Coordinators: 1, Workers: 2, Sandbox: "native", Listen: "127.0.0.1:0", Host: "127.0.0.1", GRPCPorts: []int{1}, RaftPorts: []int{2}, LogPorts: []int{3}}
-	err := errors.Join(os.MkdirAll(dir, 0o700), founding.CreateFarm(d, s), farmdir.WriteJSON(d.Settings(), s), founding.WriteConfigs(d, s), founding.WriteFarmFile(d, s, nil))
+	d, s := farmdir.Dir(dir), &newfarm.Settings{Coordinators: 1, Workers: 2, Sandbox: "native", Listen: "127.0.0.1:0", Host: "127.0.0.1", GRPCPorts: []int{1}, RaftPorts: []int{2}, LogPorts: []int{3}}
+	err := errors.Join(os.MkdirAll(dir, 0o700), newfarm.CreateFarm(d, s), farmdir.WriteJSON(d.Settings(), s), newfarm.WriteConfigs(d, s), newfarm.WriteFarmFile(d, s, nil))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/farmdir"
-	"gavel/internal/farmdir/founding"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/raftfsm/build"
 )
 
@@ -45,13 +45,13 @@ const farmsAtOnce = 3
 func Main(m *testing.M) {
 	commands.MaybeInit() // a sandbox of a node that this binary plays starts this binary again
 	if os.Getenv(PlayVariable) != "" {
-		founding.FoundingParams = func() build.Params {
+		newfarm.FoundingParams = func() build.Params {
 			p := build.DefaultParams()
 			p.BiddingMillis = testBiddingMillis
 			return p
 		}
 		if n, err := strconv.ParseUint(os.Getenv(rulesVariable), 10, 32); err == nil {
-			founding.FoundingRules = build.Rules(n)
+			newfarm.FoundingRules = build.Rules(n)
 		}
 		commands.Main()
 	}
@@ -70,11 +70,11 @@ func Call(ctx context.Context, args ...string) (code int, stdout, stderr string)
 
 // Restart stops the farm, changes its up.json, and starts it again. It returns when each worker has stated its new offer,
 // because the farm counts as ready with the former ones.
-func (f *Farm) Restart(change func(*founding.Settings)) {
+func (f *Farm) Restart(change func(*newfarm.Settings)) {
 	f.T.Helper()
 	f.Stop()
 	dir := farmdir.Dir(f.Dir)
-	s, err := founding.ReadSettings(dir)
+	s, err := newfarm.ReadSettings(dir)
 	if err != nil {
 		f.T.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func (f *Farm) Restart(change func(*founding.Settings)) {
 	}
 	from := map[string]int64{}
 	for i := range s.Workers {
-		from[founding.WorkerName(i+1)] = f.LogEnd(founding.WorkerName(i + 1))
+		from[newfarm.WorkerName(i+1)] = f.LogEnd(newfarm.WorkerName(i + 1))
 	}
 	f.Start()
 	deadline := time.Now().Add(FarmTimeout)

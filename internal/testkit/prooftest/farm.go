@@ -21,8 +21,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/evidence"
 	"gavel/verify/keys"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -213,8 +213,8 @@ func (f *Farm) All() *lineage.Proof {
 				leaf, b.Transcript = uint64(i), served.Transcripts[c.Transcript]
 			}
 		}
-		content, _, _ := evidence.DeliveredManifest(&Transcript(&b).Build)
-		statement, signature, err := attest.ReadEnvelope(served.Files[evidence.SummaryPath(b.ID)])
+		content, _, _ := logleaves.DeliveredManifest(&Transcript(&b).Build)
+		statement, signature, err := attest.ReadEnvelope(served.Files[logleaves.SummaryPath(b.ID)])
 		entry := &attest.LogEntry{LogID: logID, Index: leaf, Body: served.Leaves[leaf], Size: log.Size(), Root: log.Root(), Proof: must(log.Inclusion(leaf, log.Size())), Checkpoint: note}
 		b.Summary = must(attest.AssembleLogged(must(statement, err), signature, must(keys.ParsePKIX(w.ClusterKey.PKIX)), entry))
 		b.Manifest, b.Actions = w.Manifests[content].Bytes(), slices.Clone(b.Actions)

@@ -28,7 +28,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
-	"gavel/verify/evidence"
+	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
 
@@ -223,7 +223,7 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 // showsAnEpoch waits until all coordinators have published the first epoch, and a checkpoint of their whole log.
 func (s *sites) showsAnEpoch() bool {
 	lacks := func(n *node) bool {
-		_, err := os.Stat(filepath.Join(logpublisher.LogDir(n.dir(1)), evidence.EpochPath(1)))
+		_, err := os.Stat(filepath.Join(logpublisher.LogDir(n.dir(1)), logleaves.EpochPath(1)))
 		return err != nil
 	}
 	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/base/checkout"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/gather"
@@ -271,7 +271,7 @@ func (e *episode) writeProof(file, proof, clone string) {
 		o.Committed = r.Checkout.Has
 	} else {
 		o.Name = filepath.Base(file)
-		o.Head = checkout.ReadHead(ctx, filepath.Dir(file)).Commit
+		o.Head = gitcheckout.ReadHead(ctx, filepath.Dir(file)).Commit
 	}
 	sum := sha256.Sum256(must(os.ReadFile(file)))
 	p, _, err := gather.File(ctx, steps, sum, o)

@@ -28,7 +28,7 @@ var promised = []struct{ dir, pattern, runs string }{
 	{"sandbox/native", "Start", "150x"},
 	{"sandbox/docker", "Start", "10x"},
 	{"sandbox/oci", "Start", "20x"},
-	{"sandbox/clock", ".", "10x"},
+	{"sandbox/faketime", ".", "10x"},
 	{"internal/e2e", "IdleFarm", "20x"},
 	{"internal/e2e", "Submits", "1x"},
 	{"internal/e2e", "ThousandModules", "2x"},

@@ -15,25 +15,25 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
-	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
 	"gavel/sandbox/execpath"
+	"gavel/sandbox/faketime"
 	"gavel/sandbox/limithit"
 	"gavel/sandbox/oom"
-	"gavel/sandbox/seccomp"
 	"gavel/sandbox/signals"
+	"gavel/sandbox/syscallfilter"
 )
 
 // exitFault is the container's exit code if this program failed. The report says why. The
 // worker reads the report and not the code.
 const exitFault = 125
 
-// MaybeRun calls Main if this process was started as a container's PID 1, and clock.Main if it was started as the
+// MaybeRun calls Main if this process was started as a container's PID 1, and faketime.Main if it was started as the
 // launcher for a simulated clock. Otherwise it does nothing. A binary that may be mounted at Path must call it first in
 // main.
 func MaybeRun() {
-	if clock.IsRole() {
-		clock.Main()
+	if faketime.IsRole() {
+		faketime.Main()
 	}
 	if len(os.Args) > 0 && os.Args[0] == Path && os.Getpid() == 1 {
 		Main()
@@ -42,8 +42,8 @@ func MaybeRun() {
 
 // Main carries out the Order on standard input and does not return.
 func Main() {
-	if clock.IsRole() {
-		clock.Main() // this process is the launcher of a command with its own clock
+	if faketime.IsRole() {
+		faketime.Main() // this process is the launcher of a command with its own clock
 	}
 	settleThreads()
 	// The command runs as the same user. Because this process is undumpable, its
@@ -131,7 +131,7 @@ func Main() {
 func settleThreads() {
 	runtime.GOMAXPROCS(1)  // there is one command to watch
 	debug.SetGCPercent(-1) // this program keeps only the order in memory
-	clock.Settle(spareThreads)
+	faketime.Settle(spareThreads)
 }
 
 // setProcessAttributes applies the Order's umask, CPU affinity and other attributes to this thread. The command inherits them,
@@ -211,7 +211,7 @@ func start(o Order, streams [2]uintptr) (wait func() (syscall.WaitStatus, error)
 	} else {
 		wait, err = startPlainly(o, file, files)
 	}
-	var setup *clock.SetupError
+	var setup *faketime.SetupError
 	switch {
 	case err == nil:
 		return wait, nil
@@ -236,8 +236,8 @@ func startPlainly(o Order, file string, files [3]uintptr) (func() (syscall.WaitS
 // installs the usual seccomp filter for the command. The container's own filter is looser, because PID 1 must trace the
 // command.
 func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.WaitStatus, error), error) {
-	tree, err := clock.Start(o.Time, clock.Command{
-		Program: file, Argv: o.Argv, Env: o.Env, Files: files, Filter: seccomp.Program(),
+	tree, err := faketime.Start(o.Time, faketime.Command{
+		Program: file, Argv: o.Argv, Env: o.Env, Files: files, Filter: syscallfilter.Program(),
 	})
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 // Order is the worker's instruction to PID 1: the command to start, and its environment.
@@ -23,7 +23,7 @@ type Order struct {
 	FixedAddresses bool
 	// Clock gives the command a simulated time of day, which Time configures.
 	Clock bool
-	Time  clock.Setting
+	Time  faketime.Setting
 	// Apart keeps the command's stdout and stderr separate; see Frames.
 	Apart bool
 	// OneUser answers the command's system calls as if no other user or group existed.
@@ -103,7 +103,7 @@ func ReadOrder(r io.Reader) (Order, error) {
 	o := Order{Dir: d.text(), Argv: d.list(), Env: d.list(), Umask: uint32(d.number()), CPUs: d.numbers()}
 	fixed, clocked, apart := d.number(), d.number(), d.number()
 	o.FixedAddresses, o.Clock, o.Apart = fixed == 1, clocked == 1, apart == 1
-	o.Time = clock.Setting{StartSeconds: d.long(), StepSeconds: d.long()}
+	o.Time = faketime.Setting{StartSeconds: d.long(), StepSeconds: d.long()}
 	d.rest, o.OneUser = bytes.CutPrefix(d.rest, []byte{0, 0, 0, 1})
 	if d.bad || len(d.rest) != 0 || len(o.Argv) == 0 {
 		return Order{}, fmt.Errorf("%w: the length fields are inconsistent, or the command is missing", ErrOrder)

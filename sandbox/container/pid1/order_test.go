@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 func orders() *rapid.Generator[Order] {
@@ -27,7 +27,7 @@ func orders() *rapid.Generator[Order] {
 			FixedAddresses: rapid.Bool().Draw(t, "fixed addresses"),
 			Clock:          rapid.Bool().Draw(t, "clock"),
 			OneUser:        rapid.Bool().Draw(t, "one user"),
-			Time:           clock.Setting{StartSeconds: rapid.Int64().Draw(t, "start"), StepSeconds: rapid.Int64().Draw(t, "step")},
+			Time:           faketime.Setting{StartSeconds: rapid.Int64().Draw(t, "start"), StepSeconds: rapid.Int64().Draw(t, "step")},
 		}
 	})
 }

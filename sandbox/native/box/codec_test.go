@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 func samplePlan() *Plan {
@@ -19,7 +19,7 @@ func samplePlan() *Plan {
 		Hostname: "gavel", Loopback: true, Epoch: -1, Rooted: true,
 		Limits: []Limit{{Resource: unix.RLIMIT_NOFILE, Soft: 1, Hard: 1 << 40}, {Resource: unix.RLIMIT_STACK, Hard: ^uint64(0)}},
 		Own:    []Step{{Op: Protect, Target: "proc/sys", Options: "x=\x00y"}},
-		CPUs:   []int{3, 1}, FixedAddresses: true, NoGroups: true, Clock: true, Time: clock.Setting{StartSeconds: 1_000_000_000, StepSeconds: 60},
+		CPUs:   []int{3, 1}, FixedAddresses: true, NoGroups: true, Clock: true, Time: faketime.Setting{StartSeconds: 1_000_000_000, StepSeconds: 60},
 		WorkRoot: "/build", Dir: "/build/x", Argv: []string{"make", ""}, Env: []string{"A=1"}, Umask: 0o22, User: -1,
 		Standing: []string{"out", "a/b"}, Waits: true, PollBytes: ^uint64(0), Kept: true,
 	}

@@ -23,7 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 // The values of argv[0] for the two roles.
@@ -42,7 +42,7 @@ const (
 
 // IsRole returns whether this process was started as spawner or box.
 func IsRole() bool {
-	return len(os.Args) > 0 && (os.Args[0] == SpawnerName || os.Args[0] == boxName) || clock.IsRole()
+	return len(os.Args) > 0 && (os.Args[0] == SpawnerName || os.Args[0] == boxName) || faketime.IsRole()
 }
 
 // init locks the main goroutine of a spawner or box to the first thread, because commands see that thread's name and
@@ -55,11 +55,11 @@ func init() {
 }
 
 // Main runs this process as the helper that its argv[0] names, and then exits. The helpers are the spawner, which
-// starts sandboxes, a sandbox's first process, and the launcher of package clock. Call Main from the main goroutine,
+// starts sandboxes, a sandbox's first process, and the launcher of package faketime. Call Main from the main goroutine,
 // and only if IsRole returns true.
 func Main() {
-	if clock.IsRole() {
-		clock.Main() // this process is the launcher of a command with its own clock
+	if faketime.IsRole() {
+		faketime.Main() // this process is the launcher of a command with its own clock
 	}
 	// Everything must run on one thread, because the parent death signal, capabilities, the
 	// filter and namespaces belong to a thread.

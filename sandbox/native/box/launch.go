@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
+	"gavel/sandbox/faketime"
 	"gavel/sandbox/limithit"
-	"gavel/sandbox/seccomp"
+	"gavel/sandbox/syscallfilter"
 )
 
 // addrNoRandomize turns address space randomisation off (linux/personality.h).
@@ -161,8 +161,8 @@ func (p *Plan) start() (Report, error) {
 		if err := unix.Chdir(p.Dir); err != nil {
 			return Report{}, err
 		}
-		tree, err := clock.Start(p.Time, clock.Command{Program: p.program, Argv: p.Argv, Env: p.Env, Files: files, Filter: seccomp.Program()})
-		if e, ok := err.(*clock.SetupError); ok {
+		tree, err := faketime.Start(p.Time, faketime.Command{Program: p.program, Argv: p.Argv, Env: p.Env, Files: files, Filter: syscallfilter.Program()})
+		if e, ok := err.(*faketime.SetupError); ok {
 			return Report{Kind: SetupFailed, Text: e.Error()}, nil
 		}
 		if err != nil {

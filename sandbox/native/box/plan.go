@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 // Op is the kind of a Step.
@@ -85,7 +85,7 @@ type Plan struct {
 	Idle bool
 	// Clock gives the command a simulated time of day, which Time configures.
 	Clock bool
-	Time  clock.Setting
+	Time  faketime.Setting
 	// Standing lists the declared outputs below WorkRoot that already exist among the inputs. An Overlay step copies them
 	// to its writable layer. A Copy step copies their content at once.
 	Standing []string
@@ -232,7 +232,7 @@ func DecodePlan(b []byte) (*Plan, error) {
 	}
 	p.FixedAddresses, p.NoGroups = d.bool(), d.bool()
 	p.Clock = d.bool()
-	p.Time = clock.Setting{StartSeconds: int64(d.u64()), StepSeconds: int64(d.u64())}
+	p.Time = faketime.Setting{StartSeconds: int64(d.u64()), StepSeconds: int64(d.u64())}
 	p.Standing = d.strs()
 	p.Waits, p.Apart = d.bool(), d.bool()
 	p.PollBytes = d.u64()

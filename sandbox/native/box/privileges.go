@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/seccomp"
+	"gavel/sandbox/syscallfilter"
 )
 
 // launchCapabilities are the capabilities that the first process keeps, to start a command as another user and to kill its
@@ -37,7 +37,7 @@ func dropPrivileges(kept uint32) error {
 	return nil
 }
 
-// filter blocks the system calls that package seccomp does not allow, normally for every thread of this process. The
+// filter blocks the system calls that package syscallfilter does not allow, normally for every thread of this process. The
 // argument `polled` says that another thread enforces the memory limit by polling. That thread needs kcmp, which the
 // filter blocks. So only the calling thread and its command then get the filter.
 func filter(polled bool) error {
@@ -45,7 +45,7 @@ func filter(polled bool) error {
 	if polled {
 		flags = 0
 	}
-	if _, errno := install(seccomp.Program(), flags); errno != 0 {
+	if _, errno := install(syscallfilter.Program(), flags); errno != 0 {
 		return &setupError{"filtering system calls", errno}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/seccomp"
+	"gavel/sandbox/syscallfilter"
 )
 
 // A kept box runs one command after another, for the same account and in the same room. The
@@ -130,13 +130,13 @@ var madeIPCObject atomic.Bool
 // watchIPC installs the seccomp filter for this thread and its commands, with a listener that sets madeIPCObject. If an
 // outer sandbox already has a listener, the kernel refuses another. The box is then used for only one command.
 func watchIPC() error {
-	listener, errno := install(seccomp.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+	listener, errno := install(syscallfilter.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
 	if errno == unix.EINVAL { // before Linux 5.19
-		listener, errno = install(seccomp.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER)
+		listener, errno = install(syscallfilter.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER)
 	}
 	if errno == unix.EBUSY {
 		madeIPCObject.Store(true)
-		_, errno = install(seccomp.Program(), 0)
+		_, errno = install(syscallfilter.Program(), 0)
 	} else if errno == 0 {
 		go listen(listener)
 	}

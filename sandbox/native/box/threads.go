@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/clock"
+	"gavel/sandbox/faketime"
 )
 
 // spareThreads is how many idle threads a single-use box creates before its command starts. On a busy machine the Go
@@ -17,7 +17,7 @@ const spareThreads = 3
 // appear late, because a goroutine that is locked to its thread lets another thread create them. The wait is short,
 // because a box also works without these threads.
 func startSpareThreads(n int) {
-	clock.Settle(n)
+	faketime.Settle(n)
 	before := 0
 	for range 200 {
 		decided, _ := runtime.ThreadCreateProfile(nil)

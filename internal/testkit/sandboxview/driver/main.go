@@ -28,7 +28,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container/pid1"
 	"gavel/sandbox/native"
-	"gavel/sandbox/seccomp"
+	"gavel/sandbox/syscallfilter"
 	"gavel/worker/engine"
 )
 
@@ -129,12 +129,12 @@ func view(ctx context.Context, runner sandbox.Runner, s sandbox.Spec) map[string
 
 // filterFacts adds what the filter decides. Unlike the answers to calls, that does not depend on the kernel.
 func filterFacts(facts map[string]string) {
-	words := map[seccomp.Decision]string{seccomp.Absent: "absent", seccomp.Denied: "denied", seccomp.Allowed: "allowed"}
+	words := map[syscallfilter.Decision]string{syscallfilter.Absent: "absent", syscallfilter.Denied: "denied", syscallfilter.Allowed: "allowed"}
 	name := func(call uint32) string { return fmt.Sprintf("filter %s %03d", runtime.GOARCH, call) }
-	for call, decision := range seccomp.Calls(false) {
+	for call, decision := range syscallfilter.Calls(false) {
 		facts[name(call)] = words[decision]
 	}
-	for _, j := range seccomp.Judgements() {
+	for _, j := range syscallfilter.Judgements() {
 		facts[name(j.Call)] = fmt.Sprintf("denied is %v if %x", j.Deny, j.Cases)
 	}
 }

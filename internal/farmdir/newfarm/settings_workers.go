@@ -1,0 +1,43 @@
+package newfarm
+
+import (
+	"fmt"
+
+	"gavel/internal/base/plural"
+	"gavel/internal/display"
+	"gavel/raftfsm/auction"
+)
+
+// Shortage returns a warning if the given number of workers is too small for builds with the usual number of
+// validators, and otherwise "". The warning states the consequence and the number needed. The workers must belong to
+// different operators or, in a private farm, run on different machines.
+func (s *Settings) Shortage(workers int) string {
+	if s.suffices(workers, display.UsualValidators) {
+		return ""
+	}
+	needed := max(1, workers)
+	for !s.suffices(needed, display.UsualValidators) {
+		needed++
+	}
+	kind, more := "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
+	if s.Private {
+		kind, more = "a private farm", "make a farm with --workers %d"
+	}
+	more = fmt.Sprintf(more, needed)
+	for k := display.UsualValidators - 1; k > 0; k-- {
+		if s.suffices(workers, k) {
+			return fmt.Sprintf("with %s, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", plural.Of(workers, "worker", "workers"), k, display.UsualValidators, k, more)
+		}
+	}
+	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)
+}
+
+// suffices reports whether n workers of n different operators are enough for a build with k validators. It applies the
+// same rule as the farm.
+func (s *Settings) suffices(n, k int) bool {
+	if s.Private {
+		return n >= 1+k
+	}
+	p := s.params()
+	return n >= 1+k+3 && auction.AcceptableOdds(auction.Colluders(uint64(p.GammaPPM), n-1), k, n-1, uint64(p.PMaxPPM))
+}

@@ -1,0 +1,31 @@
+package newfarm
+
+import (
+	"testing"
+
+	"gavel/internal/protocol/trialfarm"
+)
+
+func TestAFarmWithTheWeakSandboxKeepsToItself(t *testing.T) {
+	for _, c := range []struct {
+		sandbox, listen string
+		valid           bool
+	}{
+		{"process", "127.0.0.1:7300", true}, {"process", "localhost:0", true},
+		{"process", "0.0.0.0:7300", false}, {"process", "192.0.2.1:7300", false}, {"native,process", "127.0.0.1:7300", false},
+	} {
+		s := &Settings{Coordinators: 1, Workers: 3, Sandbox: c.sandbox, Listen: c.listen}
+		if err := s.Validate(); (err == nil) != c.valid {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	g, err := newGenesis(&Settings{Sandbox: trialfarm.Sandbox})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range g.Pools {
+		if !p.TakesClass(trialfarm.Class+"/host-5e1f0c22") || p.TakesClass("linux/amd64/v3/cpu-1f00ab34/6.1/native/host-5e1f0c22") {
+			t.Errorf("pool %s has the class %q", p.Name, p.Class)
+		}
+	}
+}
