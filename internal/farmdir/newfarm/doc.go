@@ -4,7 +4,7 @@
 //
 // The files:
 //
-//	founding.go              the files of a new farm, and the names of its nodes
+//	newfarm.go               the files of a new farm, and the names of its nodes
 //	machine.go               the configuration and keys of one machine
 //	dataformat.go            which data formats a farm's directory may have
 //	settings.go              Settings, which up.json stores, and their checks
