@@ -3,13 +3,14 @@ package disk
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
-	"syscall"
+	"time"
 
-	"gavel/cas/smallfile"
+	"gavel/internal/base/hostos"
 )
 
 // staging is this process's directory for unfinished uploads. The process holds a lock on it until
@@ -29,6 +30,9 @@ func ownStaging(dir string) (*staging, error) {
 	return s, s.close()
 }
 
+// noTimeout lets openStaging wait as long as another process needs to remove abandoned directories.
+const noTimeout time.Duration = math.MaxInt64
+
 // openStaging creates a new directory under parent, after removing those of ended processes. It
 // holds one lock for both steps, because a directory that is not locked yet would look abandoned.
 func openStaging(parent string) (*staging, error) {
@@ -36,7 +40,7 @@ func openStaging(parent string) (*staging, error) {
 		return nil, err
 	}
 	Spread(parent)
-	turn, err := lockFile(filepath.Join(parent, "lock"), syscall.LOCK_EX)
+	turn, err := hostos.LockFile(filepath.Join(parent, "lock"), 0o644, noTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +52,7 @@ func openStaging(parent string) (*staging, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockFile(filepath.Join(dir, "lock"), syscall.LOCK_EX|syscall.LOCK_NB)
+	lock, err := hostos.LockFile(filepath.Join(dir, "lock"), 0o644, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +66,8 @@ func removeAbandoned(parent string) error {
 		return err
 	}
 	for _, d := range dirs {
-		lock, err := lockFile(filepath.Join(d, "lock"), syscall.LOCK_EX|syscall.LOCK_NB)
-		if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, fs.ErrNotExist) {
+		lock, err := hostos.LockFile(filepath.Join(d, "lock"), 0o644, 0)
+		if errors.Is(err, hostos.ErrLocked) || errors.Is(err, fs.ErrNotExist) {
 			continue // in use, or just removed
 		}
 		if err != nil {
@@ -76,11 +80,6 @@ func removeAbandoned(parent string) error {
 		}
 	}
 	return nil
-}
-
-// lockFile opens and locks a file. Closing it, or the end of the process, unlocks it.
-func lockFile(path string, how int) (*os.File, error) {
-	return smallfile.Lock(path, os.O_RDWR|os.O_CREATE, how)
 }
 
 func (s *staging) newPath() string {

@@ -1,10 +1,9 @@
 // Package smallfile creates and reads small files with no more system calls than the kernel needs. For
 // each file, package os also asks whether it can be polled, which takes longer than writing it. The
-// package syncs only when SyncDir is called, and only Lock leaves a file open.
+// package syncs only when SyncDir is called, and leaves no file open.
 package smallfile
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 
@@ -48,20 +47,6 @@ func Stat(path string) (about unix.Stat_t, err error) {
 
 // SyncDir fsyncs a directory, so that its entries survive a crash.
 func SyncDir(path string) error { return durable.SyncDir(path) }
-
-// Lock opens a file with the given open(2) flags, and locks it with the flock(2) operation `how`. Closing the file, or
-// the end of the process, unlocks it.
-func Lock(path string, flags, how int) (*os.File, error) {
-	fd, err := open(path, flags, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	f := os.NewFile(uintptr(fd), path)
-	if _, err := ignoringEINTR(func() (int, error) { return 0, unix.Flock(fd, how) }); err != nil {
-		return nil, errors.Join(&fs.PathError{Op: "locking", Path: path, Err: err}, f.Close())
-	}
-	return f, nil
-}
 
 func open(path string, flags int, mode uint32) (int, error) {
 	fd, err := ignoringEINTR(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, mode) })

@@ -113,16 +113,11 @@ func (db *DB) lockDir() (err error) {
 	if err := durable.SyncDir(filepath.Dir(db.dir)); err != nil {
 		return err
 	}
-	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
-		return err
+	db.lock, err = hostos.LockFile(filepath.Join(db.dir, "LOCK"), 0o644, lockTimeout)
+	if errors.Is(err, hostos.ErrLocked) {
+		return fmt.Errorf("%w: %w", ErrOwned, hostos.ErrLocked)
 	}
-	for range lockTries {
-		if err = hostos.TryLock(db.lock); err == nil {
-			return nil
-		}
-		time.Sleep(retryEvery)
-	}
-	return errors.Join(fmt.Errorf("%w: %w", ErrOwned, err), db.lock.Close())
+	return err
 }
 
 // start opens Pebble, read-only if the disk is full. The caller must hold db.mu.

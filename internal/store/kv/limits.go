@@ -19,8 +19,8 @@ const (
 	notesWait = time.Second
 	// retryEvery is the pause before a write that the disk has refused is tried again.
 	retryEvery = 50 * time.Millisecond
-	// lockTries is how often Open tries to lock the directory, with a pause of retryEvery between tries.
-	lockTries = 10
+	// lockTimeout is how long Open waits for the lock on the directory.
+	lockTimeout = 500 * time.Millisecond
 	// reopenEvery is the minimum interval between attempts to reopen an engine that failed to open.
 	reopenEvery = time.Second
 	// inspectBytes is how many bytes of table files are verified at start-up, which takes about a second. Scrub verifies
