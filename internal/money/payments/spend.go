@@ -96,9 +96,17 @@ func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	if err := hostos.Lock(ctx, f); err != nil {
-		return nil, false, errors.Join(refusal.Because(fmt.Errorf("another transfer or payout still holds the lock on %s (%v)", f.Name(), err)), f.Close())
+		return nil, false, errors.Join(refusal.Because(lockFailure(f.Name(), err)), f.Close())
 	}
 	return func() { _ = f.Close() }, true, nil
+}
+
+// lockFailure explains an error of hostos.Lock. It blames another command only if the lock is held.
+func lockFailure(path string, err error) error {
+	if errors.Is(err, hostos.ErrLocked) {
+		return fmt.Errorf("another transfer or payout still holds the lock on %s. Try again when that command has ended", path)
+	}
+	return fmt.Errorf("locking %s: %v", path, err)
 }
 
 // lockTimeout limits the wait for the lock on a Spender's directory. It is longer than another command waits for a
