@@ -30,9 +30,6 @@ import (
 	"gavel/internal/project/upload"
 )
 
-// Signer adapts a key from a file or a KMS to api.Signer.
-type Signer = logins.Signer
-
 // Farm is a connection to a farm, with the account for which it sends commands.
 type Farm struct {
 	*api.Client

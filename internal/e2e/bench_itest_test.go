@@ -25,6 +25,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -190,7 +191,7 @@ func (f *benchFarm) trip(ctx context.Context, b *testing.B) time.Duration {
 	if err != nil {
 		b.Fatal(err)
 	}
-	leader, err := api.Dial(ctx, api.Options{Endpoints: []string{cluster.Nodes[at].Address}, Signer: client.Signer{Signer: key}, Cluster: f.Cluster()})
+	leader, err := api.Dial(ctx, api.Options{Endpoints: []string{cluster.Nodes[at].Address}, Signer: logins.Signer{Signer: key}, Cluster: f.Cluster()})
 	if err != nil {
 		b.Fatal(err)
 	}

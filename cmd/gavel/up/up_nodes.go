@@ -14,7 +14,6 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api"
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
@@ -26,6 +25,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/newfarm"
+	"gavel/internal/logins"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/node/supervisor"
 	"gavel/internal/protocol/buildterms"
@@ -264,7 +264,7 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o := api.Options{Endpoints: f.endpoints(), Signer: client.Signer{Signer: key}}
+	o := api.Options{Endpoints: f.endpoints(), Signer: logins.Signer{Signer: key}}
 	if err := f.Dir.Trust(&o); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ import (
 	casclient "gavel/cas/client"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/protocol/bidbatch"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -133,7 +134,7 @@ func (f *Fleet) priced() bool { return f.info.Pools[0].Lane != build.LaneHouse.S
 // dial connects as gavel worker does. The numbers spread the connections over the coordinators.
 func (f *Fleet) dial(key *keys.Signer, number int) (*api.Client, error) {
 	first := number % len(f.endpoints)
-	o := api.Options{Endpoints: slices.Concat(f.endpoints[first:], f.endpoints[:first]), Signer: client.Signer{Signer: key}, TakesInputs: true}
+	o := api.Options{Endpoints: slices.Concat(f.endpoints[first:], f.endpoints[:first]), Signer: logins.Signer{Signer: key}, TakesInputs: true}
 	if err := f.dir.Trust(&o); err != nil {
 		return nil, err
 	}
