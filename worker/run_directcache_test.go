@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/store/du"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -47,7 +48,7 @@ func newAnswering(t *testing.T) *answering {
 		b.put(err, rawAction, rawCommand)
 		b.rows = append(b.rows, &row)
 	}
-	shift, blobs, err := action.NewShift(b.rows)
+	shift, blobs, err := action.NewShift(b.rows, int64(len(b.rows))*action.RowMillis)
 	for _, raw := range blobs {
 		b.put(err, raw)
 	}
@@ -121,7 +122,7 @@ func TestAnsweredShiftRunsNothingAndNeedsNoSlot(t *testing.T) {
 	if b.runner.count() != 3 || b.workDirs() != 0 {
 		t.Errorf("%d runs, and %d work directories are left", b.runner.count(), b.workDirs())
 	}
-	logs, _ := action.ReadRowLogs([]byte(b.printed(l)))
+	logs, _ := samplebuilds.ReadRowLogs([]byte(b.printed(l)))
 	for i, m := range rows {
 		if !bytes.Equal(m.Bytes(), signed[i]) || !bytes.HasPrefix(logs[i].Text, fmt.Append(nil, "printed by row", i)) || logs[i].Took < 2*time.Millisecond {
 			t.Errorf("row %d is %+v, with the log %+v", i, m, logs[i])

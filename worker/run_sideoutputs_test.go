@@ -27,7 +27,7 @@ func annexing(t *testing.T, end sandbox.Result) *answering {
 		rawAction, rawCommand, err := row.Encode()
 		b.put(err, rawAction, rawCommand)
 	}
-	shift, blobs, err := action.NewShift(b.rows)
+	shift, blobs, err := action.NewShift(b.rows, int64(len(b.rows))*action.RowMillis)
 	for _, raw := range blobs {
 		b.put(err, raw)
 	}

@@ -67,7 +67,7 @@ func TestAShiftOfShortActionsLeavesOneFile(t *testing.T) {
 				b.put(err, rawAction, rawCommand)
 				b.rows = append(b.rows, &row)
 			}
-			shift, blobs, err := action.NewShift(b.rows)
+			shift, blobs, err := action.NewShift(b.rows, int64(len(b.rows))*action.RowMillis)
 			for _, raw := range blobs {
 				b.put(err, raw)
 			}

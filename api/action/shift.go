@@ -85,15 +85,11 @@ func rowDirName(row int) string { return fmt.Sprintf("%04d", row) }
 
 // NewShift combines the given actions into a shift: a single action that runs them all as its rows. It also returns the
 // blobs that the shift needs besides the actions' input roots. The actions must have the same Root, and either all or
-// none must be Annexed. The shift's time limit is RowMillis times the number of rows.
-func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
-	return NewShiftWithin(of, int64(len(of))*RowMillis)
-}
-
-// NewShiftWithin makes a shift (one action that runs many short actions), like NewShift, but takes one time limit for
-// all the actions together. Choose a limit well above twice their usual total time. The reason is that a builder that
-// may skip actions starts no new one after half of the limit.
-func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest][]byte, error) {
+// none must be Annexed.
+//
+// timeoutMillis limits all the actions together. Choose a limit well above twice their usual total time, because a
+// builder that may skip actions starts no new one after half of the limit.
+func NewShift(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest][]byte, error) {
 	if len(of) == 0 || len(of) > MaxRows {
 		return nil, nil, fmt.Errorf("%w: the shift has %d actions, want 1 to %d", ErrMalformed, len(of), MaxRows)
 	}

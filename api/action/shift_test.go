@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
-	"time"
 
 	"gavel/cas"
 	"gavel/cas/tree"
@@ -20,7 +18,7 @@ func shiftOf(t testing.TB, n int) (*Action, []*Action, func(cas.Digest) ([]byte,
 	for i := range n {
 		of = append(of, &Action{Argv: []string{"make", fmt.Sprint(i)}, Outputs: []string{"out"}, Root: "host", TimeoutMillis: 1000, InputRoot: cas.Of([]byte{byte(i % 3)})})
 	}
-	s, blobs, err := NewShift(of)
+	s, blobs, err := NewShift(of, int64(len(of))*RowMillis)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +84,7 @@ func TestWhatIsNoShift(t *testing.T) {
 	other := &Action{Argv: []string{"make"}, Root: "sha256:00", TimeoutMillis: 1, InputRoot: cas.Of(nil)}
 	one := &Action{Argv: []string{"make"}, Root: "host", TimeoutMillis: 1, InputRoot: cas.Of(nil)}
 	for name, of := range map[string][]*Action{"none": nil, "two roots": {one, other}} {
-		if _, _, err := NewShift(of); !errors.Is(err, ErrMalformed) {
+		if _, _, err := NewShift(of, int64(len(of))*RowMillis); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -144,46 +142,6 @@ func FuzzReadRows(f *testing.F) {
 		})
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%v is no fault of the blobs", err)
-		}
-	})
-}
-
-func TestRowLogs(t *testing.T) {
-	texts := []string{"", "a\n", "gavel: action 0 took 1 ms and printed 3 bytes (f68b8e1e)\nabc", "no end"}
-	log := []byte("\ngavel: the worker restarted, the command begins again\n")
-	for i, text := range texts {
-		log = (&RowLog{time.Duration(i) * time.Second, []byte(text)}).Append(log, i)
-	}
-	got, last := ReadRowLogs(log)
-	if last != len(texts)-1 {
-		t.Errorf("the last row is %d", last)
-	}
-	for i, text := range texts {
-		if l, ok := got[i]; !ok || string(l.Text) != text || l.Took != time.Duration(i)*time.Second {
-			t.Errorf("row %d: %q after %v, want %q", i, l.Text, l.Took, text)
-		}
-	}
-	// Of a log that was cut, or lacks a part, only whole texts count.
-	for from := range log {
-		for to := from; to <= len(log); to += 7 {
-			found, _ := ReadRowLogs(slices.Concat(log[:from], log[to:]))
-			for i, l := range found {
-				if string(l.Text) != texts[i] && !(i == 0 && string(l.Text) == "abc") { // which row 2 prints as if it were row 0's
-					t.Fatalf("without bytes %d to %d row %d printed %q", from, to, i, l.Text)
-				}
-			}
-		}
-	}
-}
-
-func FuzzReadRowLogs(f *testing.F) {
-	f.Add((&RowLog{Text: []byte("x")}).Append(nil, 3))
-	f.Fuzz(func(t *testing.T, log []byte) {
-		found, _ := ReadRowLogs(log)
-		for _, l := range found {
-			if len(l.Text) > len(log) {
-				t.Error("more text than there is")
-			}
 		}
 	})
 }

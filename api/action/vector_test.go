@@ -25,7 +25,7 @@ func shiftVector(t *testing.T) map[string]string {
 	for _, script := range []string{"echo a >out", "sleep 60", "exit 3"} {
 		rows = append(rows, &Action{Argv: []string{"sh", "-c", script}, Outputs: []string{"out"}, Root: "host", TimeoutMillis: 600_000, InputRoot: cas.Of(nil)})
 	}
-	shift, blobs, err := NewShiftWithin(rows, 30_000)
+	shift, blobs, err := NewShift(rows, 30_000)
 	if err != nil {
 		t.Fatal(err)
 	}

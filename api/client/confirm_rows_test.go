@@ -26,7 +26,7 @@ func (h heap) shift(t *testing.T, marks string) *givenBuild {
 		results = append(results, &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Size: 1, Digest: cas.Of([]byte{i}).Sum()}}})
 	}
 	results[3] = &build.Manifest{Status: build.StatusTimeout}
-	a, blobs, err := action.NewShift(rows)
+	a, blobs, err := action.NewShift(rows, int64(len(rows))*action.RowMillis)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -146,7 +146,7 @@ func TestAShiftWhoseRowsCannotBeReadGivesAnError(t *testing.T) {
 	row := func(command string) *action.Action {
 		return &action.Action{Argv: []string{command}, Outputs: []string{"out"}, Root: "host", TimeoutMillis: 1000, InputRoot: cas.Of(nil)}
 	}
-	shift, files, err := action.NewShift([]*action.Action{row("true"), row("false")})
+	shift, files, err := action.NewShift([]*action.Action{row("true"), row("false")}, 2*action.RowMillis)
 	m, ends, joinErr := action.Joined([]*build.Manifest{{Status: build.StatusExited}, {Status: build.StatusExited, ExitCode: 1}})
 	if err := errors.Join(err, joinErr); err != nil {
 		t.Fatal(err)

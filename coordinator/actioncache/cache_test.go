@@ -261,7 +261,7 @@ func (w *world) asShift(row int) {
 	t := w.t
 	another := *w.farms
 	another.Argv = []string{"forge"}
-	shift, blobs, err := action.NewShift([]*action.Action{&another, w.farms})
+	shift, blobs, err := action.NewShift([]*action.Action{&another, w.farms}, 2*action.RowMillis)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -168,7 +168,7 @@ func (f *fakeFarm) settle(o order, steps ...*fakeStep) {
 		f.put(must(raw, err))
 		f.put(command)
 	} else {
-		shift, blobs, err := action.NewShift(actions)
+		shift, blobs, err := action.NewShift(actions, int64(len(actions))*action.RowMillis)
 		a = must(shift, err)
 		for _, raw := range blobs {
 			f.put(raw)

@@ -174,7 +174,7 @@ func TestNothingWaitsForWhatWasSwept(t *testing.T) {
 func newShift(t *testing.T) (*project, *action.Action) {
 	p := newProject(t, "int main(){}")
 	row := p.action
-	shift, blobs, err := action.NewShift([]*action.Action{&row})
+	shift, blobs, err := action.NewShift([]*action.Action{&row}, action.RowMillis)
 	check(t, err)
 	p.action, p.blobs = *shift, p.blobs[:2]
 	for _, raw := range blobs {

@@ -111,7 +111,7 @@ func TestJSONOfABuild(t *testing.T) {
 // A shift exits with 0 whatever its actions do, so its page was once green although one had failed.
 func TestAShiftFailsWithOneAction(t *testing.T) {
 	rows := []*action.Action{script("true"), script("exit 3")}
-	shift, files, err := action.NewShift(rows)
+	shift, files, err := action.NewShift(rows, int64(len(rows))*action.RowMillis)
 	m, ends, joinErr := action.Joined([]*build.Manifest{{Status: build.StatusExited}, {Status: build.StatusExited, ExitCode: 3}})
 	if err := errors.Join(err, joinErr); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -161,7 +162,7 @@ func TestLimitsOfAShift(t *testing.T) {
 					got += map[build.Status]string{build.StatusExited: "r", build.StatusTimeout: "t", build.StatusOOM: "m"}[r.Status]
 				}
 			}
-			if _, last := action.ReadRowLogs(log.Bytes()); got != c.want || last != c.logged || time.Since(begun) != time.Duration(c.took)*time.Second {
+			if _, last := samplebuilds.ReadRowLogs(log.Bytes()); got != c.want || last != c.logged || time.Since(begun) != time.Duration(c.took)*time.Second {
 				t.Errorf("%s: %q after %v, with row %d last in the log; want %q after %d s with row %d", name, got, time.Since(begun), last, c.want, c.took, c.logged)
 			}
 		})

@@ -293,7 +293,7 @@ func TestAnOldShiftIsShownWhole(t *testing.T) {
 func TestACommandThatLooksLikeAShiftHasNoRows(t *testing.T) {
 	f := newFarm(t)
 	innocent := compileA.Action(f.Blobs)
-	shift, blobs, err := action.NewShift([]*action.Action{innocent})
+	shift, blobs, err := action.NewShift([]*action.Action{innocent}, action.RowMillis)
 	f.Blobs.Add(slices.Collect(maps.Values(must(blobs, err)))...)
 	f.Alone(twice, task{
 		Out:    files{"ends": "0000 exited 0\n", "outputs/0000/bazel-out/a.o": "evil"},

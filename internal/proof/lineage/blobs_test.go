@@ -127,7 +127,7 @@ func TestTrimKeepsTheBlobsOfSteps(t *testing.T) {
 func TestAShiftIsReadAsTheFarmWroteIt(t *testing.T) {
 	b := lineage.Blobs{}
 	rows := []*action.Action{sampleStep(t, b, "a"), sampleStep(t, b, "b")}
-	shift, blobs, err := action.NewShift(rows)
+	shift, blobs, err := action.NewShift(rows, int64(len(rows))*action.RowMillis)
 	if err != nil {
 		t.Fatal(err)
 	}

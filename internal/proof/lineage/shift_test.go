@@ -16,7 +16,7 @@ import (
 
 // The first release knew no shifts, so its workers ran any program that had their name.
 func TestTheNameAloneMakesNoShift(t *testing.T) {
-	shift, all, err := action.NewShift([]*action.Action{{Argv: []string{"cc"}, Root: "host", TimeoutMillis: 1, InputRoot: cas.Empty}})
+	shift, all, err := action.NewShift([]*action.Action{{Argv: []string{"cc"}, Root: "host", TimeoutMillis: 1, InputRoot: cas.Empty}}, action.RowMillis)
 	if err != nil {
 		t.Fatal(err)
 	}

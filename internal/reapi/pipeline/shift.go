@@ -40,7 +40,7 @@ func shiftOf(rows []*row) (Action, error) {
 	for _, r := range rows {
 		of = append(of, r.Action.Action)
 	}
-	a, blobs, err := action.NewShiftWithin(of, shiftMillis)
+	a, blobs, err := action.NewShift(of, shiftMillis)
 	if err != nil {
 		return Action{}, err
 	}

@@ -174,7 +174,7 @@ func (f *Farm) Shift(s audittest.Script, old bool, tasks ...Task) build.ID {
 		rows = append(rows, k.Action(f.Blobs))
 		b.Actions = append(b.Actions, k.steps(i, rows[i].Digest.Sum())...)
 	}
-	shift, blobs, err := action.NewShift(rows)
+	shift, blobs, err := action.NewShift(rows, int64(len(rows))*action.RowMillis)
 	f.Blobs.Add(slices.Collect(maps.Values(must(blobs, err)))...)
 	s.Action = shift.Digest.Sum()
 	s.Result = func(builder bool) audittest.Result {

@@ -1,6 +1,6 @@
 // Package samplebuilds is a kit for tests: builds as a farm shows them, such as one that was
 // forged and judged by a panel. Only tests import it. Every call makes a new value, so that a
-// test can change it.
+// test can change it. ReadRowLogs reads the log of a shift.
 package samplebuilds
 
 import (
