@@ -14,7 +14,7 @@ import (
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/base/lastlogerrors"
 	"gavel/internal/display/words"
-	"gavel/internal/project/submodules"
+	"gavel/internal/project/upload"
 	"gavel/raftfsm/build"
 )
 
@@ -77,7 +77,7 @@ func errorAboveEnd(lines []lastlogerrors.Line) (text []string) {
 func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build) string {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	empty := submodules.Empty(ctx, store, storedAction(ctx, store, b).InputRoot)
+	empty := upload.EmptySubmodules(ctx, store, storedAction(ctx, store, b).InputRoot)
 	if len(empty) == 0 {
 		return ""
 	}

@@ -1,5 +1,4 @@
-// Package submodules finds the submodules that a build's inputs lack.
-package submodules
+package upload
 
 import (
 	"context"
@@ -19,15 +18,15 @@ const (
 	maxModuleBytes = 1 << 20 // of each
 )
 
-// Store is the blob store from which a build's inputs are read.
-type Store interface {
+// InputStore is the blob store from which a build's inputs are read.
+type InputStore interface {
 	cas.Fetcher
 	cas.Opener
 }
 
-// Empty returns the paths of the submodules that are empty in an input tree. Each path is relative to the .gitmodules
-// file that names it. Empty skips files that it cannot read, because its result is only used for advice.
-func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
+// EmptySubmodules returns the paths of the submodules that are empty in an input tree. Each path is relative to the
+// .gitmodules file that names it. It skips files that it cannot read, because its result is only used for advice.
+func EmptySubmodules(ctx context.Context, store InputStore, root cas.Digest) (empty []string) {
 	loaded, err := tree.Load(ctx, store, root, tree.Limits{})
 	if err != nil {
 		return nil
@@ -42,7 +41,7 @@ func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
 		return nil
 	})
 	for _, list := range lists {
-		for _, s := range settings(ctx, store, list.Digest) {
+		for _, s := range moduleSettings(ctx, store, list.Digest) {
 			if s.Section == "submodule" && s.Key == "path" && !filled[path.Join(path.Dir(list.Path), s.Value)] {
 				empty = append(empty, s.Value)
 			}
@@ -52,7 +51,7 @@ func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
 	return slices.Compact(empty)
 }
 
-func settings(ctx context.Context, store Store, file cas.Digest) []safegitconfig.Setting {
+func moduleSettings(ctx context.Context, store InputStore, file cas.Digest) []safegitconfig.Setting {
 	r, err := store.Open(ctx, file)
 	if err != nil {
 		return nil

@@ -1,6 +1,6 @@
 //go:build linux
 
-package submodules
+package upload
 
 import (
 	"slices"
@@ -28,7 +28,7 @@ func TestEmptySubmodules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := Empty(t.Context(), store, root), []string{"inner", "third/zip"}; !slices.Equal(got, want) {
+	if got, want := EmptySubmodules(t.Context(), store, root), []string{"inner", "third/zip"}; !slices.Equal(got, want) {
 		t.Errorf("empty are %q, want %q", got, want)
 	}
 }
