@@ -1,13 +1,12 @@
-// Package jobs implements gavel run and gavel release. It submits the jobs of gavel.toml in dependency order, and
-// writes their outputs into the project or the release's folder. Package buildoptions validates the jobs' options, as for
-// gavel submit. Nothing is submitted unless all chosen jobs are valid, and the project's files change only after the
+// Package jobs implements gavel run and gavel release. It submits the jobs of gavel.toml, and writes their outputs into
+// the project or the release's folder. Package jobrun schedules and resumes the jobs, and package buildoptions validates
+// their options. Nothing is submitted unless all chosen jobs are valid, and the project's files change only after the
 // last job has ended.
 //
 // The files:
 //
 //	run.go                gavel run: its flags, and the plan of its jobs
-//	run_schedule.go       jobs start in the order of their needs
-//	run_resume.go         an interrupted run is resumed
+//	run_driver.go         one job is built as by gavel submit, with its messages
 //	run_names.go          the names by which later commands find the builds
 //	run_progress.go       a job's log, and the run's closing summary on a terminal
 //	run_report.go         the report of a run

@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/trialfarm"
@@ -165,23 +166,25 @@ func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 // planRelease creates a task for each job of the release, with the stricter build settings that a release needs.
 func (r *run) planRelease(ctx context.Context) error {
 	c := r.release.commit
-	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
+	c.Observer.Say = func(format string, args ...any) {
+		r.note(&jobrun.Task{Job: &jobfile.Job{Name: c.Tag}}, format, args...)
+	}
 	if r.release.withInputs && c.Flat && c.Version < 2 {
 		return cli.Refused(c.Locate(fmt.Errorf("a proof of recipe 1 cannot list %s: write recipe = %d, or leave --with-inputs out", verifying.InputsArchive, recipe.Version)))
 	} else if r.release.withInputs {
 		c.KeepInputs(r.stagedInputs())
 	}
-	byJob := map[*jobfile.Job]*task{}
+	byJob := map[*jobfile.Job]*jobrun.Task{}
 	for _, j := range c.All {
 		prepared, config, err := r.release.prepare(ctx, r.farm, j)
 		if err != nil {
 			return err
 		}
-		t, o := &task{Job: j, order: new(*prepared.Order), recipe: prepared, proved: true}, prepared.Order
+		t, o := &jobrun.Task{Job: j, Order: new(*prepared.Order), Recipe: prepared, Proved: true}, prepared.Order
 		if len(o.Warm) > 0 || o.Once || o.SamplePPM != 0 || o.Validators < verifying.Validators {
 			r.note(t, "a release is built cold and by at least %d validators, whatever warm, verify and validators say", verifying.Validators)
 		}
-		if t.limited() {
+		if t.Limited() {
 			r.note(t, "a release gives each job the whole commit, whatever inputs and git say")
 		}
 		if left := prepared.LeftOut(); len(left) > 0 {
@@ -190,7 +193,7 @@ func (r *run) planRelease(ctx context.Context) error {
 		if config == nil {
 			r.note(t, "warning: a job without an image uses the workers' own tools, so others can rebuild this release only if they have the same tools")
 		}
-		o = t.order
+		o = t.Order
 		o.Warm, o.Once, o.SamplePPM, o.Cached, o.Validators = nil, false, 0, false, max(o.Validators, verifying.Validators)
 		if err := r.varyClock(t); err != nil {
 			return err
@@ -198,10 +201,10 @@ func (r *run) planRelease(ctx context.Context) error {
 		for _, need := range j.Needs {
 			// A CI job's login is short, so no build waits for a test. The release still needs every job to pass.
 			if len(need.Outputs()) > 0 || c.Repository == "" {
-				t.needs = append(t.needs, byJob[need])
+				t.Awaits = append(t.Awaits, byJob[need])
 			}
 		}
-		r.tasks, byJob[j] = append(r.tasks, t), t
+		r.Tasks, byJob[j] = append(r.Tasks, t), t
 	}
 	r.warnOfEqualNames()
 	if err := r.release.followAddresses(ctx); err != nil {
@@ -251,25 +254,9 @@ func (rel *release) openImage(ctx context.Context, farm *client.Farm, j *jobfile
 	return img.Config, nil
 }
 
-// finishedOrder returns the complete build order for one job of a release. Its inputs include the outputs of the jobs
-// that this job depends on, so these jobs must already have passed.
-func (t *task) finishedOrder() (*client.Order, error) {
-	results := recipe.Results{}
-	for _, need := range t.needs {
-		results[need.Job] = need.outputs
-	}
-	a, err := t.recipe.Action(results)
-	if err != nil {
-		return nil, cli.Refused(err)
-	}
-	order := *t.order
-	order.Action, order.Upload = a.Action, a.Upload
-	return &order, nil
-}
-
 // released returns the tasks whose outputs are published.
-func (r *run) released() []*task {
-	return slices.DeleteFunc(slices.Clone(r.tasks), func(t *task) bool { return !slices.Contains(r.release.commit.Jobs, t.Job) })
+func (r *run) released() []*jobrun.Task {
+	return slices.DeleteFunc(slices.Clone(r.Tasks), func(t *jobrun.Task) bool { return !slices.Contains(r.release.commit.Jobs, t.Job) })
 }
 
 // notRun returns the names of the jobs of a release's file that the release does not run. Other runs have none.

@@ -7,6 +7,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 )
@@ -27,33 +28,33 @@ func TestOnlyTwoValidatorsStopAReleaseForItsClock(t *testing.T) {
 		{build.VaryClock, []client.Seat{depends, same}, client.ExitFailed, ""},
 	} {
 		r, job, said := clockRun(true)
-		job.order.Vary = c.own
-		if err := r.varyClock(job); err != nil || job.order.Vary != build.VaryClock {
-			t.Fatal(job.order.Vary, err)
+		job.Order.Vary = c.own
+		if err := r.varyClock(job); err != nil || job.Order.Vary != build.VaryClock {
+			t.Fatal(job.Order.Vary, err)
 		}
-		job.report = &client.Report{Verdict: build.Agreed.String(), Delivered: true, Varied: clock, Validators: c.seats}
-		job.code = job.judge().ExitStatus(false)
+		job.Report = &client.Report{Verdict: build.Agreed.String(), Delivered: true, Varied: clock, Validators: c.seats}
+		job.ExitStatus = judgeTask(job).ExitStatus(false)
 		r.explainClock(job)
-		if all := said.String() + job.report.Reason; job.code != c.code || !strings.Contains(all, c.says) || c.says == "" && all != "" {
-			t.Errorf("%+v: status %d, %q", c, job.code, all)
+		if all := said.String() + job.Report.Reason; job.ExitStatus != c.code || !strings.Contains(all, c.says) || c.says == "" && all != "" {
+			t.Errorf("%+v: status %d, %q", c, job.ExitStatus, all)
 		}
 	}
 }
 
 func TestAReleaseThatCannotVaryItsClockSaysSo(t *testing.T) {
 	r, job, said := clockRun(false)
-	if err := r.varyClock(job); err != nil || job.order.Vary != 0 || !strings.Contains(said.String(), "warning: no validator was asked to build with a different date") {
+	if err := r.varyClock(job); err != nil || job.Order.Vary != 0 || !strings.Contains(said.String(), "warning: no validator was asked to build with a different date") {
 		t.Errorf("without vary-clock: %v, %q", err, said)
 	}
 	r, job, _ = clockRun(true)
-	job.order.Action.TimeoutMillis = 2 * 3_600_000
+	job.Order.Action.TimeoutMillis = 2 * 3_600_000
 	if err := r.varyClock(job); cli.StatusOf(err) != client.ExitUsage || !strings.Contains(err.Error(), "lower the timeout") {
 		t.Errorf("a long timeout: %v", err)
 	}
 }
 
-func clockRun(vary bool) (*run, *task, *strings.Builder) {
+func clockRun(vary bool) (*run, *jobrun.Task, *strings.Builder) {
 	said, commit := &strings.Builder{}, &recipe.Commit{Release: &jobfile.Release{VaryClock: vary}}
 	r := &run{settings: &settings{}, term: &cli.Terminal{Err: said}, farm: &client.Farm{}, release: &release{commit: commit}}
-	return r, &task{Job: &jobfile.Job{Name: "a"}, order: &client.Order{}}, said
+	return r, &jobrun.Task{Job: &jobfile.Job{Name: "a"}, Order: &client.Order{}}, said
 }

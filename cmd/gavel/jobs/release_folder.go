@@ -163,7 +163,7 @@ func (r *run) checkLinks() error {
 	}
 	outputs := verifying.ReleasedOutputs{}
 	for _, t := range r.released() {
-		for _, m := range t.outputs {
+		for _, m := range t.Result.Outputs {
 			outputs[path.Join(t.Dir, m.Path)] = m.Entry
 		}
 	}

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -76,8 +75,8 @@ func (rel *release) checkWritable() error {
 func (r *run) publish(ctx context.Context) error {
 	rel := r.release
 	results := recipe.Results{}
-	for _, t := range r.tasks {
-		results[t.Job] = t.outputs
+	for _, t := range r.Tasks {
+		results[t.Job] = t.Result.Outputs
 	}
 	layout, err := verifying.Layout(rel.commit, results)
 	if err != nil {
@@ -128,12 +127,12 @@ func (r *run) publish(ctx context.Context) error {
 // awaitPrices waits until the tasks' builds in a batch pool are priced and settled. Their results enter the
 // transparency log only then.
 func (r *run) awaitPrices(ctx context.Context) error {
-	for _, t := range r.tasks {
-		if t.report.State != build.Pricing.String() {
+	for _, t := range r.Tasks {
+		if t.Report.State != build.Pricing.String() {
 			continue
 		}
 		r.note(t, "waiting for the end of the pool's epoch, because a proof needs the build's price")
-		for b, err := range r.farm.WatchBuild(ctx, t.step().Build) {
+		for b, err := range r.farm.WatchBuild(ctx, t.Step().Build) {
 			if err != nil {
 				return err
 			}
@@ -149,8 +148,8 @@ func (r *run) awaitPrices(ctx context.Context) error {
 func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, _ error) {
 	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag, Manifests: r.release.manifests}
 	var steps []lineage.Producer
-	for _, t := range r.tasks {
-		claim.Jobs, steps = append(claim.Jobs, lineage.Job{Name: t.Name, Build: t.step().Build}), append(steps, lineage.Producer{Step: t.step()})
+	for _, t := range r.Tasks {
+		claim.Jobs, steps = append(claim.Jobs, lineage.Job{Name: t.Name, Build: t.Step().Build}), append(steps, lineage.Producer{Step: t.Step()})
 	}
 	for _, img := range r.release.images {
 		claim.Images = append(claim.Images, img.Config)
@@ -188,14 +187,6 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 	return p, fmt.Sprintf("%x/%x", cluster, account), err
 }
 
-// step returns the build of a task that has passed.
-func (t *task) step() (s lineage.Step) {
-	id, _ := hex.DecodeString(t.report.Build) // the client has written it
-	copy(s.Build[:], id)
-	s.Row = lineage.Alone
-	return s
-}
-
 // ciRun returns the record of the CI job that submitted the builds. It takes the record from the provenance that the
 // farm signs for one of the outputs.
 func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
@@ -207,13 +198,13 @@ func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range r.tasks {
-		at := slices.IndexFunc(t.outputs, func(m upload.Made) bool { return m.Digest.Size > 0 })
+	for _, t := range r.Tasks {
+		at := slices.IndexFunc(t.Result.Outputs, func(m upload.Made) bool { return m.Digest.Size > 0 })
 		if at < 0 {
 			continue
 		}
-		sum := t.outputs[at].Digest.Sum()
-		bundle, err := lineageclient.FetchProvenance(ctx, r.farm.Client, sum, t.step(), p.Commit)
+		sum := t.Result.Outputs[at].Digest.Sum()
+		bundle, err := lineageclient.FetchProvenance(ctx, r.farm.Client, sum, t.Step(), p.Commit)
 		if err != nil {
 			return nil, refusal.Plain(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/upload"
 	"gavel/internal/release/recipe"
 	"gavel/sandbox"
@@ -49,10 +50,12 @@ func (r *run) rehearse(ctx context.Context) (done func()) {
 // adopt replaces the run's jobs by those of the commit c, prepared as gavel release would prepare them. If one job
 // cannot be prepared, it changes nothing.
 func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
-	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
+	c.Observer.Say = func(format string, args ...any) {
+		r.note(&jobrun.Task{Job: &jobfile.Job{Name: c.Tag}}, format, args...)
+	}
 	rel := &release{commit: c, images: map[string]sandbox.Image{}}
-	recipes := map[*task]*recipe.Job{}
-	for _, t := range r.tasks {
+	recipes := map[*jobrun.Task]*recipe.Job{}
+	for _, t := range r.Tasks {
 		at := slices.IndexFunc(c.All, func(j *jobfile.Job) bool { return j.Name == t.Name })
 		if at < 0 {
 			continue
@@ -65,11 +68,11 @@ func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 	}
 	for t, prepared := range recipes {
 		t.Job = prepared.Job
-		if t.limited() {
+		if t.Limited() {
 			continue // a tag changes nothing that it can read, so its result stays cached
 		}
-		t.recipe = prepared
-		t.order.Warm, t.order.Reports = nil, nil // a release is built cold, and its action has the reports
+		t.Recipe = prepared
+		t.Order.Warm, t.Order.Reports = nil, nil // a release is built cold, and its action has the reports
 	}
 	return nil
 }
@@ -77,13 +80,13 @@ func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 // uncommitted returns the paths that the run uploads and that differ from the commit.
 func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
 	seen := map[string]bool{}
-	for _, t := range r.tasks {
-		if seen[t.order.Dir] {
+	for _, t := range r.Tasks {
+		if seen[t.Order.Dir] {
 			continue
 		}
-		seen[t.order.Dir] = true
-		changed, unread := t.changedFiles(ctx)
-		asked, unlisted := askedFiles(ctx, t.order.Dir)
+		seen[t.Order.Dir] = true
+		changed, unread := changedFiles(ctx, t)
+		asked, unlisted := askedFiles(ctx, t.Order.Dir)
 		for _, p := range asked {
 			changed = append(changed, path.Join(t.Dir, p))
 		}
@@ -97,12 +100,12 @@ func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
 
 // changedFiles returns the paths in a task's directory that git reports as changed or untracked. It ignores the files
 // that gavel run itself writes.
-func (t *task) changedFiles(ctx context.Context) ([]string, error) {
+func changedFiles(ctx context.Context, t *jobrun.Task) ([]string, error) {
 	pathspecs := []string{".", ":(exclude,glob)**/*.proof"}
-	for _, p := range t.order.Products {
+	for _, p := range t.Order.Products {
 		pathspecs = append(pathspecs, ":(exclude,literal)"+p)
 	}
-	return statusOf(ctx, t.order.Dir, pathspecs...)
+	return statusOf(ctx, t.Order.Dir, pathspecs...)
 }
 
 func statusOf(ctx context.Context, dir string, pathspecs ...string) ([]string, error) {

@@ -21,6 +21,7 @@ import (
 	"gavel/internal/ociimage"
 	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
@@ -161,7 +162,7 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 		return list(term, tasks, s.json)
 	}
 	for _, t := range tasks {
-		t.target = placeoutputs.NewTarget(t.order.Dir, t.declared())
+		t.Target = placeoutputs.NewTarget(t.Order.Dir, t.Declared())
 	}
 	if s.proofs != "" {
 		if why := s.unlikeCommit(ctx, tasks); why != "" {
@@ -173,7 +174,7 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 		return err
 	}
 	defer session.Close()
-	return (&run{settings: s, term: term, session: session, farm: session.Farm(), tasks: tasks}).carryOut(ctx)
+	return (&run{settings: s, term: term, session: session, farm: session.Farm(), Run: jobrun.Run{Tasks: tasks}}).carryOut(ctx)
 }
 
 // carryOut executes the run: it plans a release's tasks if there is one, runs all tasks, and writes and reports their
@@ -191,11 +192,11 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 	} else {
 		defer r.rehearse(ctx)()
 	}
-	r.id = buildevents.JobsPrefix + rand.Text()
+	r.ID = buildevents.JobsPrefix + rand.Text()
 	r.openNotes(ctx)
-	defer r.closeNotes(ctx)
+	defer r.CloseNotes(ctx)
 	of := r.readSubject(ctx)
-	r.schedule(ctx)
+	r.Schedule(ctx, r.atOnce, r)
 	if r.session != nil {
 		r.farm = r.session.Farm()
 	}
@@ -204,7 +205,7 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 }
 
 // plan reads gavel.toml, and returns a task for each job that is to run.
-func (s *settings) plan(names []string) (tasks []*task, err error) {
+func (s *settings) plan(names []string) (tasks []*jobrun.Task, err error) {
 	if s.file == "" {
 		if s.file, err = jobfile.Find("."); err != nil {
 			return nil, cli.Refused(err)
@@ -224,18 +225,18 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 	if err := release.CheckPipelines(chosen); err != nil {
 		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
 	}
-	byJob := map[*jobfile.Job]*task{}
+	byJob := map[*jobfile.Job]*jobrun.Task{}
 	for _, j := range chosen {
 		t, err := s.task(j)
 		if err != nil {
 			return nil, err
 		}
-		t.order.Products = s.products(j, all)
+		t.Order.Products = s.products(j, all)
 		tasks, byJob[j] = append(tasks, t), t
 	}
 	for _, t := range tasks {
 		for _, need := range t.Needs {
-			t.needs = append(t.needs, byJob[need])
+			t.Awaits = append(t.Awaits, byJob[need])
 		}
 	}
 	return tasks, nil
@@ -243,22 +244,22 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 
 // listInputs lists the directories of the jobs that have inputs, each once. It refuses a pattern that matches nothing. A
 // typing mistake would otherwise leave files out, and a test that is left out passes in silence.
-func (s *settings) listInputs(ctx context.Context, tasks []*task) error {
+func (s *settings) listInputs(ctx context.Context, tasks []*jobrun.Task) error {
 	listings := map[string]*upload.Listing{} // by the jobs' dir
 	for _, t := range tasks {
 		if t.Inputs == nil {
 			continue
 		}
 		if listings[t.Dir] == nil {
-			in := &upload.Inputs{Dir: t.order.Dir, Git: true, Action: &t.order.Action, Products: t.order.Products}
+			in := &upload.Inputs{Dir: t.Order.Dir, Git: true, Action: &t.Order.Action, Products: t.Order.Products}
 			l, err := in.List(ctx)
 			if err != nil {
 				return cli.Refused(err)
 			}
 			listings[t.Dir] = l
 		}
-		t.order.Listing = listings[t.Dir]
-		if err := t.CheckInputs(t.order.Listing.Files); err != nil {
+		t.Order.Listing = listings[t.Dir]
+		if err := t.CheckInputs(t.Order.Listing.Files); err != nil {
 			return cli.Refused(fmt.Errorf("%s: %w", s.file, err))
 		}
 	}
@@ -290,7 +291,7 @@ func (s *settings) dir(j *jobfile.Job) string {
 }
 
 // task returns a new task for a job, with the build order that the job's options and the flags describe.
-func (s *settings) task(j *jobfile.Job) (*task, error) {
+func (s *settings) task(j *jobfile.Job) (*jobrun.Task, error) {
 	if info, err := os.Stat(s.dir(j)); err != nil || !info.IsDir() {
 		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.WrongDir("is wrong: %s is not a directory", j.Dir)))
 	}
@@ -320,7 +321,7 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 	order.Git, order.NeedPackages = true, true
 	order.Only = j.Inputs
 	order.NoCommit = j.NoGit
-	return &task{Job: j, order: order, warn: slices.Contains(options["on-unverified"], "warn")}, nil
+	return &jobrun.Task{Job: j, Order: order, Warn: slices.Contains(options["on-unverified"], "warn")}, nil
 }
 
 // overridden reports whether a flag of gavel run replaces an option of the file.
@@ -355,7 +356,7 @@ type listedJob struct {
 }
 
 // list prints the jobs.
-func list(term *cli.Terminal, tasks []*task, asJSON bool) error {
+func list(term *cli.Terminal, tasks []*jobrun.Task, asJSON bool) error {
 	var all []listedJob
 	for _, t := range tasks {
 		l := listedJob{Name: t.Name, Command: t.Command, Dir: t.Dir, Outputs: t.Outputs(), Manual: t.Manual, Inputs: t.Patterns(), NoGit: t.NoGit}

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"html"
@@ -23,6 +22,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/check"
@@ -34,17 +34,17 @@ import (
 
 // prove saves a task's attestations as attestations/JOB, and the proof of each file that it made as PATH.proof.
 // Only the builds of this run can be steps. Every other input is a source, whoever else has made its bytes.
-func (r *run) prove(ctx context.Context, t *task) error {
-	if t.report.Unsaved {
+func (r *run) prove(ctx context.Context, t *jobrun.Task) error {
+	if t.Report.Unsaved {
 		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
 	}
-	builds, err := t.builds()
+	builds, err := t.Builds()
 	if err != nil {
 		return err
 	}
-	steps, err := gather.Known(ctx, &lineageclient.Farm{Client: t.farm.Client}, builds)
+	steps, err := gather.Known(ctx, &lineageclient.Farm{Client: t.Farm.Client}, builds)
 	if err == nil {
-		err = fetchproof.StepsOf(t.farm).AddImages(ctx, steps)
+		err = fetchproof.StepsOf(t.Farm).AddImages(ctx, steps)
 	}
 	if err != nil {
 		return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
@@ -52,7 +52,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	if err := r.saveAttestations(ctx, t, builds[0], steps); err != nil {
 		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
 	}
-	proved, left := provedFiles(t.outputs, t.Outputs())
+	proved, left := provedFiles(t.Result.Outputs, t.Outputs())
 	if left > 0 {
 		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
 	}
@@ -66,15 +66,15 @@ func (r *run) prove(ctx context.Context, t *task) error {
 
 // saveAttestations copies the attestations of a task's build into the folder of proofs. Their graph is replaced by
 // `steps`.
-func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps *lineage.Proof) error {
-	if t.report.Summary == "" { // the log did not have the build yet
-		if err := t.farm.RefreshAttestations(ctx, id); err != nil {
+func (r *run) saveAttestations(ctx context.Context, t *jobrun.Task, id build.ID, steps *lineage.Proof) error {
+	if t.Report.Summary == "" { // the log did not have the build yet
+		if err := t.Farm.RefreshAttestations(ctx, id); err != nil {
 			return err
 		}
 	}
-	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
+	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.Report.Build))
 	return atomicdir.Replace(to, func(dir string) error { // a cached build has been saved before
-		if err := os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))); err != nil {
+		if err := os.CopyFS(dir, os.DirFS(t.Farm.Dir.Attestations(t.Report.Build))); err != nil {
 			return err
 		}
 		_, err := fetchproof.Write(filepath.Join(dir, lineage.GraphFile), steps, durable.Ordinary)
@@ -83,18 +83,18 @@ func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps 
 }
 
 // saveProof writes the proof of the file m, which the build `id` has made.
-func (r *run) saveProof(ctx context.Context, t *task, id build.ID, steps *lineage.Proof, m upload.Made) error {
+func (r *run) saveProof(ctx context.Context, t *jobrun.Task, id build.ID, steps *lineage.Proof, m upload.Made) error {
 	p := check.Narrow(steps, m.Digest.Sum())
 	for i := range p.Builds { // only the graph needs them
 		p.Builds[i].Provenances = nil
 	}
 	var err error
-	p.Provenance, err = lineageclient.FetchProvenance(ctx, t.farm.Client, p.File, lineage.Step{Build: id, Row: lineage.Alone}, "")
+	p.Provenance, err = lineageclient.FetchProvenance(ctx, t.Farm.Client, p.File, lineage.Step{Build: id, Row: lineage.Alone}, "")
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		t.farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(err))
+		t.Farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(err))
 	}
 	to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
 	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
@@ -102,27 +102,6 @@ func (r *run) saveProof(ctx context.Context, t *task, id build.ID, steps *lineag
 	}
 	_, err = fetchproof.Write(to, p, durable.Ordinary)
 	return err
-}
-
-// builds returns the build of t, and then the builds whose outputs it got, also indirectly.
-func (t *task) builds() (ids []build.ID, _ error) {
-	seen := map[*task]bool{}
-	for queue := []*task{t}; len(queue) > 0; queue = queue[1:] {
-		next := queue[0]
-		if seen[next] || next != t && len(next.outputs) == 0 {
-			continue
-		}
-		seen[next] = true
-		queue = append(queue, next.needs...)
-		id, err := hex.DecodeString(next.report.Build)
-		if err != nil || len(id) != len(build.ID{}) {
-			return nil, fmt.Errorf("the build of %s has the invalid id %q", next.Name, next.report.Build)
-		}
-		if !slices.Contains(ids, build.ID(id)) { // equal jobs in two directories may share a cached build
-			ids = append(ids, build.ID(id))
-		}
-	}
-	return ids, nil
 }
 
 // maxProofsInDirs limits how many files inside a job's output directories get a proof each. If there are more, none of
@@ -150,17 +129,17 @@ func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, l
 }
 
 // unlikeCommit returns a message if the jobs' files differ from the checked-out commit, and otherwise "".
-func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
+func (s *settings) unlikeCommit(ctx context.Context, tasks []*jobrun.Task) string {
 	seen := map[string]bool{}
 	for _, t := range tasks {
-		if seen[t.order.Dir] {
+		if seen[t.Order.Dir] {
 			continue
 		}
-		seen[t.order.Dir] = true
-		if !gitcheckout.InWorkTree(t.order.Dir) {
-			return t.order.Dir + " is in no git repository"
+		seen[t.Order.Dir] = true
+		if !gitcheckout.InWorkTree(t.Order.Dir) {
+			return t.Order.Dir + " is in no git repository"
 		}
-		lines, err := t.changedFiles(ctx)
+		lines, err := changedFiles(ctx, t)
 		if err != nil {
 			return err.Error()
 		}
@@ -192,15 +171,15 @@ func (r *run) summarise(ctx context.Context) error {
 func (r *run) markdown(pages string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", escapeMarkdown(r.total()))
-	for _, t := range r.tasks {
+	for _, t := range r.Tasks {
 		var link string
-		if t.report != nil {
-			link = client.ShortID(t.report.Build)
+		if t.Report != nil {
+			link = client.ShortID(t.Report.Build)
 			if u, err := url.Parse(pages); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
-				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
+				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.Report.Build)
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", escapeMarkdown(t.Name), t.result(), t.lasted(), escapeMarkdown(t.about(false)), link)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", escapeMarkdown(t.Name), resultWord(t), taskDuration(t), escapeMarkdown(describeTask(t, false)), link)
 	}
 	for _, u := range r.unwritten() {
 		fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(placeoutputs.Describe(u)))
@@ -209,14 +188,14 @@ func (r *run) markdown(pages string) string {
 		fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(notRunLine(names)))
 	}
 	for _, t := range r.warnedTasks() {
-		fmt.Fprintf(&b, "\n**%s**: %s\n", escapeMarkdown(t.Name), escapeMarkdown(t.warning()))
+		fmt.Fprintf(&b, "\n**%s**: %s\n", escapeMarkdown(t.Name), escapeMarkdown(t.Warning()))
 	}
 	for _, t := range r.failedTasks() {
-		fmt.Fprintf(&b, "\n**%s**: %s\n\n", escapeMarkdown(t.Name), escapeMarkdown(t.why()))
-		if t.report != nil {
-			log := t.report.LogError
+		fmt.Fprintf(&b, "\n**%s**: %s\n\n", escapeMarkdown(t.Name), escapeMarkdown(failureReason(t)))
+		if t.Report != nil {
+			log := t.Report.LogError
 			if log == nil {
-				log = t.report.LogEnd
+				log = t.Report.LogEnd
 			}
 			for _, line := range log {
 				fmt.Fprintf(&b, "    %s\n", cli.Visible(line)) // no text ends an indented block

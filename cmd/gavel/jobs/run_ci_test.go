@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/upload"
 	"gavel/internal/testkit/files"
 )
@@ -30,7 +31,7 @@ func TestFilesInDirectoriesGetProofs(t *testing.T) {
 func TestATreeThatIsNotTheCommitIsNamed(t *testing.T) {
 	dir := t.TempDir()
 	differs := func() string {
-		return new(settings).unlikeCommit(t.Context(), []*task{{order: &client.Order{Dir: dir, Products: []string{"out"}}}})
+		return new(settings).unlikeCommit(t.Context(), []*jobrun.Task{{Order: &client.Order{Dir: dir, Products: []string{"out"}}}})
 	}
 	if got := differs(); !strings.Contains(got, "no git repository") {
 		t.Errorf("without git: %q", got)

@@ -15,6 +15,7 @@ import (
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/display"
+	"gavel/internal/project/jobrun"
 )
 
 const (
@@ -87,9 +88,9 @@ func (of subject) notes(id string) (notes []*gavelv1.InvocationNote) {
 func (r *run) sendJobNames(ctx context.Context, of subject) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notesTimeout)
 	defer cancel()
-	id := r.id
-	all := notesOf(id, r.tasks, time.Since(r.began))
-	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.interrupted() {
+	id := r.ID
+	all := notesOf(id, r.Tasks, time.Since(r.Began))
+	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.Interrupted() {
 		all[i].Detail = buildevents.Cancelled
 	}
 	if all != nil {
@@ -125,34 +126,34 @@ func buildOf(ctx context.Context, farm *client.Farm, r *client.Report) *gavelv1.
 }
 
 // notesOf returns a note for each task that has a build, and one about the whole run. Without builds it returns none.
-func notesOf(id string, tasks []*task, took time.Duration) (notes []*gavelv1.InvocationNote) {
+func notesOf(id string, tasks []*jobrun.Task, took time.Duration) (notes []*gavelv1.InvocationNote) {
 	end := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: id, Detail: buildevents.Succeeded, RunMillis: took.Milliseconds()}
 	for _, t := range tasks {
-		if t.state != passed {
+		if t.State != jobrun.Passed {
 			end.Detail = buildevents.Failed
 		}
-		if t.report == nil {
+		if t.Report == nil {
 			continue
 		}
 		n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: id, Target: t.Name, Mnemonic: display.JobMnemonic}
-		n.Build, _ = hex.DecodeString(t.report.Build) // the farm ignores an id of another length
-		n.Action, n.ActionBytes, n.AnswerMillis = t.build.GetActionDigest(), int64(t.build.GetActionBytes()), t.took.Milliseconds()
+		n.Build, _ = hex.DecodeString(t.Report.Build) // the farm ignores an id of another length
+		n.Action, n.ActionBytes, n.AnswerMillis = t.Build.GetActionDigest(), int64(t.Build.GetActionBytes()), t.Took.Milliseconds()
 		switch {
-		case t.state == unverified:
+		case t.State == jobrun.Unverified:
 			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed, because its result is not verified"
-		case t.state != passed && t.report.Reused:
+		case t.State != jobrun.Passed && t.Report.Reused:
 			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, buildevents.CachedFailure
-		case t.state != passed:
+		case t.State != jobrun.Passed:
 			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed"
-		case t.report.Reused:
+		case t.Report.Reused:
 			n.Kind = gavelv1.InvocationNote_KIND_CACHED
 		}
-		if warning := t.warning(); warning != "" {
+		if warning := t.Warning(); warning != "" {
 			fact, _, _ := strings.Cut(warning, ". ") // the names of tests stay in the report, which not everybody may read
 			n.Detail = buildevents.WarningPrefix + strings.ToValidUTF8(fact, "\uFFFD")
 		}
 		notes = append(notes, n)
-		if o := t.report.Overview; o != nil && len(o.Rejected) > 0 && !t.report.Reused {
+		if o := t.Report.Overview; o != nil && len(o.Rejected) > 0 && !t.Report.Reused {
 			notes = append(notes, &gavelv1.InvocationNote{
 				Kind: gavelv1.InvocationNote_KIND_CAUGHT, Invocation: id, Target: n.Target, Mnemonic: n.Mnemonic, Build: n.Build,
 				Detail: string(o.Trust) + ": " + strings.Join(o.Rejected, ", "),

@@ -12,6 +12,7 @@ import (
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/display"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/release/recipe"
 	"gavel/internal/testkit/files"
 )
@@ -19,9 +20,9 @@ import (
 // Without the actions, gavel explain said of every job that the store lacked its inputs.
 func TestNotesNameActionsAndTimes(t *testing.T) {
 	b := &gavelv1.Build{ActionDigest: bytes.Repeat([]byte{7}, 32), ActionBytes: 140}
-	notes := notesOf("id", []*task{
-		{Job: &jobfile.Job{Name: "build"}, state: passed, report: new(client.Report), build: b, took: time.Second},
-		{Job: &jobfile.Job{Name: "test"}, state: failed, report: &client.Report{Reused: true}},
+	notes := notesOf("id", []*jobrun.Task{
+		{Job: &jobfile.Job{Name: "build"}, State: jobrun.Passed, Report: new(client.Report), Build: b, Took: time.Second},
+		{Job: &jobfile.Job{Name: "test"}, State: jobrun.Failed, Report: &client.Report{Reused: true}},
 	}, 3*time.Second)
 	if n := notes[0]; !bytes.Equal(n.Action, b.ActionDigest) || n.ActionBytes != 140 || n.AnswerMillis != 1000 {
 		t.Errorf("a job's note is %v", n)
@@ -36,7 +37,7 @@ func TestNotesNameActionsAndTimes(t *testing.T) {
 
 func TestNotesNameAForger(t *testing.T) {
 	caught := &client.Report{Overview: &display.Overview{Trust: display.ForgerCaught, Rejected: []string{"worker-7"}}}
-	notes := notesOf("id", []*task{{Job: &jobfile.Job{Name: "build"}, state: passed, report: caught}}, time.Second)
+	notes := notesOf("id", []*jobrun.Task{{Job: &jobfile.Job{Name: "build"}, State: jobrun.Passed, Report: caught}}, time.Second)
 	if n := notes[1]; n.Kind != gavelv1.InvocationNote_KIND_CAUGHT || n.Target != "build" || n.Detail != "forger caught: worker-7" {
 		t.Errorf("the notes are %v", notes)
 	}

@@ -15,6 +15,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
 )
 
@@ -53,42 +54,32 @@ type JobResult struct {
 	NotWritten []client.Unwritten `json:"not_written,omitempty"`
 }
 
-func nameWidth(tasks []*task) (width int) {
+func nameWidth(tasks []*jobrun.Task) (width int) {
 	for _, t := range tasks {
 		width = max(width, len(t.Name))
 	}
 	return min(width, 30)
 }
 
-func (t *task) cached() bool { return t.report != nil && t.report.Reused }
-
-// warning returns the text that qualifies a task's success, because its reports show no test that ran. It is "" for other tasks.
-func (t *task) warning() string {
-	if t.state != passed || t.report == nil {
-		return ""
-	}
-	return t.report.TestWarning
-}
-
 // failingTests returns a sentence that names a task's failed tests, with the full stop before it, or "".
-func (t *task) failingTests() string {
-	if tests := t.report.Tests; tests != nil && len(tests.Failing) > 0 {
+func failingTests(t *jobrun.Task) string {
+	if tests := t.Report.Tests; tests != nil && len(tests.Failing) > 0 {
 		return ". These tests failed: " + words.Paths(tests.Failing)
 	}
 	return ""
 }
 
-// result returns the word for a task's result: its state, or "warning" in place of an "ok" that has one.
-func (t *task) result() string {
-	if t.warning() != "" {
+// resultWord returns the word for a task's result: its state, or "warning" in place of an "ok" that has one.
+func resultWord(t *jobrun.Task) string {
+	if t.Warning() != "" {
 		return "warning"
 	}
-	return t.state
+	return t.State
 }
 
 // warnedTasks returns the tasks that have passed with a warning.
-func (r *run) warnedTasks() []*task {
-	return slices.DeleteFunc(slices.Clone(r.tasks), func(t *task) bool { return t.warning() == "" })
+func (r *run) warnedTasks() []*jobrun.Task {
+	return slices.DeleteFunc(slices.Clone(r.Tasks), func(t *jobrun.Task) bool { return t.Warning() == "" })
 }
 
 // warnedClause returns the clause of a closing summary that names the jobs with a warning, or "".
@@ -105,33 +96,33 @@ func (r *run) warnedClause() string {
 
 func (r *run) showWarnings() {
 	for _, t := range r.warnedTasks() {
-		r.term.Print("%s in job %s, %s", r.term.Paint(cli.Yellow, "warning:"), t.Name, t.warning())
+		r.term.Print("%s in job %s, %s", r.term.Paint(cli.Yellow, "warning:"), t.Name, t.Warning())
 	}
 }
 
-// lasted returns a task's duration as text, or "cached" if its result came from the cache.
-func (t *task) lasted() string {
+// taskDuration returns a task's duration as text, or "cached" if its result came from the cache.
+func taskDuration(t *jobrun.Task) string {
 	switch {
-	case t.cached():
+	case t.Cached():
 		return "cached"
-	case t.report == nil:
+	case t.Report == nil:
 		return ""
 	}
-	return words.Lasting(max(time.Second, t.took.Round(time.Second)))
+	return words.Lasting(max(time.Second, t.Took.Round(time.Second)))
 }
 
-// about returns a short description of a task's result. If badge is true, it shows the verification as a trust badge,
+// describeTask returns a short description of a task's result. If badge is true, it shows the verification as a trust badge,
 // as the closing summary does.
-func (t *task) about(badge bool) string {
-	r := t.report
-	if t.state == skipped {
-		return t.err.Error()
+func describeTask(t *jobrun.Task, badge bool) string {
+	r := t.Report
+	if t.State == jobrun.Skipped {
+		return t.Err.Error()
 	}
 	if r == nil {
 		return ""
 	}
 	var parts []string
-	if t.state == passed && len(t.Outputs()) > 0 {
+	if t.State == jobrun.Passed && len(t.Outputs()) > 0 {
 		parts = append(parts, words.Paths(t.Outputs()))
 	}
 	if r.Failed() {
@@ -150,12 +141,12 @@ func (t *task) about(badge bool) string {
 		}
 	}
 	switch {
-	case badge && (t.state == passed || len(r.Overview.Rejected) > 0):
+	case badge && (t.State == jobrun.Passed || len(r.Overview.Rejected) > 0):
 		parts = append(parts, r.Overview.Badge())
-	case t.state != passed:
-	case t.judge().ExitStatus(false) != client.ExitDone:
+	case t.State != jobrun.Passed:
+	case judgeTask(t).ExitStatus(false) != client.ExitDone:
 		parts = append(parts, "NOT verified")
-	case t.proved: // the workers of a release may share a machine, and its last lines count the machines
+	case t.Proved: // the workers of a release may share a machine, and its last lines count the machines
 		parts = append(parts, "confirmed by "+words.Count(r.Overview.ReproducedBy, "other worker"))
 	case same == 0:
 		parts = append(parts, "not rebuilt")
@@ -166,26 +157,26 @@ func (t *task) about(badge bool) string {
 }
 
 // show prints the line of a task that has ended.
-func (r *run) show(t *task) {
-	colour, word := cli.Red, strings.ToUpper(t.result())
+func (r *run) show(t *jobrun.Task) {
+	colour, word := cli.Red, strings.ToUpper(resultWord(t))
 	switch {
-	case t.warning() != "":
+	case t.Warning() != "":
 		colour = cli.Yellow
-	case t.state == passed:
-		colour, word = cli.Green, t.state
-	case t.state == skipped:
-		colour, word = cli.Yellow, t.state
+	case t.State == jobrun.Passed:
+		colour, word = cli.Green, t.State
+	case t.State == jobrun.Skipped:
+		colour, word = cli.Yellow, t.State
 	}
-	if t.report != nil && len(t.report.Poisoned) > 0 {
-		r.term.Say("warning: in job %s, %s got different results with and without the warm cache. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
+	if t.Report != nil && len(t.Report.Poisoned) > 0 {
+		r.term.Say("warning: in job %s, %s got different results with and without the warm cache. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.Report.Poisoned, ", "))
 	}
-	if t.report != nil && t.report.OneProcessor != "" && !t.cached() {
-		r.term.Say("in job %s, %s", t.Name, jobfile.SpellFields(t.report.OneProcessor))
+	if t.Report != nil && t.Report.OneProcessor != "" && !t.Cached() {
+		r.term.Say("in job %s, %s", t.Name, jobfile.SpellFields(t.Report.OneProcessor))
 	}
-	if t.state == passed && len(t.report.MissingReports) > 0 {
-		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
+	if t.State == jobrun.Passed && len(t.Report.MissingReports) > 0 {
+		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.Report.MissingReports))
 	}
-	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about(r.brief)), " ")
+	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.Tasks), t.Name, taskDuration(t), describeTask(t, r.brief)), " ")
 	word = fmt.Sprintf("%-7s", word)
 	if r.json {
 		r.term.Say("%s %s", word, rest)
@@ -194,23 +185,23 @@ func (r *run) show(t *task) {
 	r.term.Print("%s %s", r.term.Paint(colour, word), rest)
 }
 
-// why returns the reason why a task did not succeed.
-func (t *task) why() string {
-	if t.err != nil {
-		return jobfile.SpellFields(t.err.Error())
+// failureReason returns the reason why a task did not succeed.
+func failureReason(t *jobrun.Task) string {
+	if t.Err != nil {
+		return jobfile.SpellFields(t.Err.Error())
 	}
-	why := jobfile.SpellFields(t.report.ReasonBesideLog()) // the log follows
-	x, tests := t.report.FailingRun, t.report.Tests
+	why := jobfile.SpellFields(t.Report.ReasonBesideLog()) // the log follows
+	x, tests := t.Report.FailingRun, t.Report.Tests
 	if x != nil && x.Differences != nil && tests != nil && slices.Equal(x.Differences.OnlyHere, tests.Failing) {
 		return why // it names these tests already
 	}
-	return why + t.failingTests()
+	return why + failingTests(t)
 }
 
 // failedTasks returns the tasks that were started and did not succeed. It omits skipped tasks.
-func (r *run) failedTasks() (all []*task) {
-	for _, t := range r.tasks {
-		if t.state != passed && t.state != skipped {
+func (r *run) failedTasks() (all []*jobrun.Task) {
+	for _, t := range r.Tasks {
+		if t.State != jobrun.Passed && t.State != jobrun.Skipped {
 			all = append(all, t)
 		}
 	}
@@ -222,16 +213,16 @@ func (r *run) failedTasks() (all []*task) {
 func (r *run) finish(ctx context.Context) error {
 	var problems []error
 	result := Result{NotRun: r.notRun()}
-	for _, t := range r.tasks {
-		problems = append(problems, t.unproved)
+	for _, t := range r.Tasks {
+		problems = append(problems, t.Unproved)
 		if r.release == nil {
-			problems = append(problems, t.writeResults(r.term, r.farm))
+			problems = append(problems, writeResults(t, r.term, r.farm))
 		}
-		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report, Warning: t.warning(), NotWritten: t.unwritten}
-		if t.err != nil {
-			j.Error = t.why()
+		j := JobResult{Name: t.Name, State: t.State, Cached: t.Cached(), Millis: t.Took.Milliseconds(), Report: t.Report, Warning: t.Warning(), NotWritten: t.Unwritten}
+		if t.Err != nil {
+			j.Error = failureReason(t)
 		}
-		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.code)
+		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.ExitStatus)
 	}
 	problems = append(problems, placeoutputs.ChangedError(r.unwritten()))
 	if r.release != nil && result.ExitStatus == client.ExitDone {
@@ -254,7 +245,7 @@ func (r *run) finish(ctx context.Context) error {
 		r.end(ctx, err)
 		err = nil // the ending has it
 	default:
-		r.showFailures(rows - len(r.tasks) - 2 - r.unwrittenRows())
+		r.showFailures(rows - len(r.Tasks) - 2 - r.unwrittenRows())
 		if len(r.failedTasks()) > 0 {
 			r.term.Print("")
 		}
@@ -268,8 +259,8 @@ func (r *run) finish(ctx context.Context) error {
 	if result.Release != nil && !r.json {
 		r.showRelease()
 	}
-	if at := slices.IndexFunc(r.tasks, func(t *task) bool { return t.code == client.ExitUsage }); at >= 0 && r.voice.Quiet {
-		err = errors.Join(err, fmt.Errorf("%s: %s", r.tasks[at].Name, r.tasks[at].why()))
+	if at := slices.IndexFunc(r.Tasks, func(t *jobrun.Task) bool { return t.ExitStatus == client.ExitUsage }); at >= 0 && r.voice.Quiet {
+		err = errors.Join(err, fmt.Errorf("%s: %s", r.Tasks[at].Name, failureReason(r.Tasks[at])))
 	}
 	if result.ExitStatus == client.ExitDone {
 		return err
@@ -280,11 +271,11 @@ func (r *run) finish(ctx context.Context) error {
 // verdict returns the worst conclusion of all jobs. problem is an error that occurred after the jobs had ended, or nil.
 func (r *run) verdict(problem error) client.Conclusion {
 	verdict := client.ConclusionVerified
-	for _, t := range r.tasks {
+	for _, t := range r.Tasks {
 		switch {
-		case problem != nil, t.code == client.ExitFailed, t.code == client.ExitUnexpected:
+		case problem != nil, t.ExitStatus == client.ExitFailed, t.ExitStatus == client.ExitUnexpected:
 			return client.ConclusionFailed
-		case t.err != nil, t.report.Conclusion != client.ConclusionVerified:
+		case t.Err != nil, t.Report.Conclusion != client.ConclusionVerified:
 			verdict = client.ConclusionUnconfirmed
 		}
 	}
@@ -293,8 +284,8 @@ func (r *run) verdict(problem error) client.Conclusion {
 
 // unwritten returns the results that the run has not written into the project.
 func (r *run) unwritten() (all []client.Unwritten) {
-	for _, t := range r.tasks {
-		all = append(all, t.unwritten...)
+	for _, t := range r.Tasks {
+		all = append(all, t.Unwritten...)
 	}
 	return all
 }
@@ -321,19 +312,19 @@ func (r *run) showFailures(rows int) {
 	troubled := r.failedTasks()
 	seen := map[string]bool{}
 	for _, t := range troubled {
-		if t.report == nil && seen[t.why()] {
+		if t.Report == nil && seen[failureReason(t)] {
 			continue // all jobs of a project are often refused for one reason
 		}
-		seen[t.why()] = true
-		heads := []string{t.Name + ": " + t.why()}
+		seen[failureReason(t)] = true
+		heads := []string{t.Name + ": " + failureReason(t)}
 		var log []string
-		if t.report != nil {
-			log = t.report.LogEnd
-			hint := fmt.Sprintf("`gavel logs %s%s` shows its whole log", client.ShortID(t.report.Build), r.farm.Again())
-			if x := t.report.FailingRun; x != nil {
-				hint = failingRunHint(x, client.ShortID(t.report.Build)+r.farm.Again())
+		if t.Report != nil {
+			log = t.Report.LogEnd
+			hint := fmt.Sprintf("`gavel logs %s%s` shows its whole log", client.ShortID(t.Report.Build), r.farm.Again())
+			if x := t.Report.FailingRun; x != nil {
+				hint = failingRunHint(x, client.ShortID(t.Report.Build)+r.farm.Again())
 			}
-			if t.cached() {
+			if t.Cached() {
 				hint += "; --no-cache runs it again"
 			}
 			heads = append(heads, hint)
@@ -347,8 +338,8 @@ func (r *run) showFailures(rows int) {
 			left -= rowsOf(log[from-1])
 		}
 		log = log[from:]
-		if t.report != nil && t.report.LogError != nil {
-			log = t.report.LogError
+		if t.Report != nil && t.Report.LogError != nil {
+			log = t.Report.LogError
 			log = log[:min(len(log), max(leastErrorLines, rows/len(troubled)-1-len(heads)))]
 		}
 		r.term.Print("\n%s", heads[0])
@@ -375,9 +366,9 @@ func failingRunHint(x *client.FailingRun, args string) string {
 // total returns the one-line summary of the run, with the number of jobs that passed and the time taken.
 func (r *run) total() string {
 	count := map[string]int{}
-	for _, t := range r.tasks {
-		count[t.state]++
-		if t.cached() {
+	for _, t := range r.Tasks {
+		count[t.State]++
+		if t.Cached() {
 			count["cached"]++
 		}
 	}
@@ -386,19 +377,19 @@ func (r *run) total() string {
 	for _, u := range r.unwritten() {
 		unwritten = append(unwritten, u.Paths...)
 	}
-	if count[passed] == len(r.tasks) && len(unwritten) > 0 {
-		return fmt.Sprintf("Failed to write %s. %s passed in %s", words.Paths(unwritten), words.Count(len(r.tasks), "job"), took)
+	if count[jobrun.Passed] == len(r.Tasks) && len(unwritten) > 0 {
+		return fmt.Sprintf("Failed to write %s. %s passed in %s", words.Paths(unwritten), words.Count(len(r.Tasks), "job"), took)
 	}
-	if count[passed] == len(r.tasks) {
-		return fmt.Sprintf("Passed%s: %s in %s, %d from the cache", r.warnedClause(), words.Count(len(r.tasks), "job"), took, count["cached"])
+	if count[jobrun.Passed] == len(r.Tasks) {
+		return fmt.Sprintf("Passed%s: %s in %s, %d from the cache", r.warnedClause(), words.Count(len(r.Tasks), "job"), took, count["cached"])
 	}
 	var names []string
 	for _, t := range r.failedTasks() {
 		names = append(names, t.Name)
 	}
 	head := "Failed: " + words.Paths(names)
-	if r.interrupted() {
+	if r.Interrupted() {
 		head = "Interrupted"
 	}
-	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)
+	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[jobrun.Passed], words.Count(len(r.Tasks), "job"), count[jobrun.Skipped], took)
 }

@@ -19,6 +19,7 @@ import (
 	"gavel/internal/display"
 	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
 	"gavel/internal/release/recipe"
@@ -36,7 +37,7 @@ func TestEveryFieldIsAFlagOfSubmit(t *testing.T) {
 }
 
 // planned writes a job file, and returns the tasks of gavel run with these flags.
-func planned(t *testing.T, text string, flags buildoptions.Options) (*settings, []*task, error) {
+func planned(t *testing.T, text string, flags buildoptions.Options) (*settings, []*jobrun.Task, error) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	files.Write(t, ".", map[string]string{jobfile.Name: text})
@@ -67,7 +68,7 @@ func TestFlagsReplaceTheOptionsOfAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := tasks[0].order; !o.Once || o.Validators != client.DefaultValidators || o.Pool != "q" || !o.Cached || !tasks[0].warn {
+	if o := tasks[0].Order; !o.Once || o.Validators != client.DefaultValidators || o.Pool != "q" || !o.Cached || !tasks[0].Warn {
 		t.Errorf("the order is %+v", o)
 	}
 	if _, _, err := planned(t, file, buildoptions.Options{"validators": {"x"}}); err == nil || !strings.HasPrefix(err.Error(), `--validators "x"`) {
@@ -118,7 +119,7 @@ func TestRunTakesWhatInitWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	tasks, err := new(settings).plan(nil)
-	if err != nil || len(tasks) != 2 || !slices.Equal(tasks[0].order.Action.Outputs, []string{"app"}) || len(tasks[1].Outputs()) > 0 {
+	if err != nil || len(tasks) != 2 || !slices.Equal(tasks[0].Order.Action.Outputs, []string{"app"}) || len(tasks[1].Outputs()) > 0 {
 		t.Errorf("%d jobs: %v", len(tasks), err)
 	}
 	if text, err := os.ReadFile(jobfile.Name); err != nil || strings.Count(string(text), "git = false") != 2 {
@@ -193,7 +194,7 @@ func TestAPathIsPrintedAsOneWord(t *testing.T) {
 func TestARunThatKeptAFileHasNotPassed(t *testing.T) {
 	r := &run{}
 	for _, p := range []string{"a", "b"} {
-		r.tasks = append(r.tasks, &task{state: passed, unwritten: placeoutputs.Left{Changed: []string{p}}.Unwritten("", "fetch")})
+		r.Tasks = append(r.Tasks, &jobrun.Task{State: jobrun.Passed, Unwritten: placeoutputs.Left{Changed: []string{p}}.Unwritten("", "fetch")})
 	}
 	if got := r.total(); !strings.HasPrefix(got, "Failed to write a") || !strings.Contains(got, "2 jobs passed") {
 		t.Error(got)
@@ -208,8 +209,8 @@ func TestAJobWithAWarningIsNoPlainOK(t *testing.T) {
 	for _, cached := range []bool{false, true} {
 		var out strings.Builder
 		report := &client.Report{Reused: cached, Overview: &display.Overview{}, TestWarning: "its report has no tests. Check the filter"}
-		test := &task{Job: &jobfile.Job{Name: "unit"}, state: passed, report: report}
-		r := &run{settings: &settings{}, term: &cli.Terminal{Out: &out, Err: io.Discard}, tasks: []*task{test}}
+		test := &jobrun.Task{Job: &jobfile.Job{Name: "unit"}, State: jobrun.Passed, Report: report}
+		r := &run{settings: &settings{}, term: &cli.Terminal{Out: &out, Err: io.Discard}, Run: jobrun.Run{Tasks: []*jobrun.Task{test}}}
 		r.show(test)
 		r.showWarnings()
 		r.ending(nil).Print(r.term)
@@ -270,7 +271,7 @@ func TestAPipelineIsGuardedOrRefused(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
-		argv := tasks[0].order.Action.Argv
+		argv := tasks[0].Order.Action.Argv
 		if slices.Equal(argv, tasks[0].Command) == c.guarded {
 			t.Errorf("%+v runs %q", c, argv)
 		}

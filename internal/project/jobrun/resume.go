@@ -1,10 +1,10 @@
-package jobs
+package jobrun
 
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,38 +13,49 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/shortid"
 	"gavel/internal/project/buildnotes"
-	"gavel/internal/project/jobfile"
 	"gavel/raftfsm/build"
 )
 
-// openNotes opens the notes in which the run records its builds, so that a later run can resume them. A rebuild of an
-// existing release records none.
-func (r *run) openNotes(ctx context.Context) {
-	switch {
-	case r.release == nil:
-		r.top = jobfile.Top(r.file)
-		r.notes = buildnotes.Open(ctx, r.top, r.farm.Cluster())
-	case r.release.first == nil:
-		r.top = connect.ProjectTop()
-		r.notes = buildnotes.Open(ctx, ".", r.farm.Cluster())
-	default:
-		return
-	}
-	r.last = buildnotes.OpenLast(ctx, r.top, r.farm.Cluster())
+// runNotes are the files in which a run records its builds.
+type runNotes struct {
+	builds *buildnotes.Notes
+	last   *buildnotes.LastBuilds
+	scope  string
+	say    func(format string, args ...any)
+	warned atomic.Bool // the user knows that a note could not be written
 }
 
-// closeNotes removes the run's notes, or leaves them for the next run if this one was interrupted or did not see the
+// KeepNotes makes the run record its builds, so that a later run can resume them. scope distinguishes the run's jobs
+// from other jobs of the same names in the checkout. say prints a message for the user.
+func (r *Run) KeepNotes(builds *buildnotes.Notes, last *buildnotes.LastBuilds, scope string, say func(format string, args ...any)) {
+	r.notes = &runNotes{builds: builds, last: last, scope: scope, say: say}
+}
+
+// noteName returns the name that distinguishes a task's notes from those of other jobs in the checkout.
+func (r *Run) noteName(t *Task) string { return r.notes.scope + "\x00" + t.Name }
+
+// Journal returns the journal for a task's order, or nil if the run keeps no notes.
+func (r *Run) Journal(t *Task) client.Journal {
+	if r.notes == nil {
+		return nil
+	}
+	return journal{r, t}
+}
+
+// Resumable reports whether a note names the task's build, so that a later run can find it.
+func (t *Task) Resumable() bool { return t.note != nil }
+
+// CloseNotes removes the run's notes, or leaves them for the next run if this one was interrupted or did not see the
 // end of a build. The note of a failed job is always removed, because the user has seen the failure and may want
 // another try.
-func (r *run) closeNotes(ctx context.Context) {
-	unfinished := ctx.Err() != nil || slices.ContainsFunc(r.tasks, (*task).undecided)
-	for _, t := range r.tasks {
+func (r *Run) CloseNotes(ctx context.Context) {
+	unfinished := ctx.Err() != nil || slices.ContainsFunc(r.Tasks, (*Task).undecided)
+	for _, t := range r.Tasks {
 		switch {
 		case t.note == nil:
-		case unfinished && (t.state == passed || t.code == client.ExitInterrupted || t.undecided()):
+		case unfinished && (t.State == Passed || t.ExitStatus == client.ExitInterrupted || t.undecided()):
 			t.note.Leave()
 		default:
 			t.note.Remove()
@@ -53,22 +64,14 @@ func (r *run) closeNotes(ctx context.Context) {
 }
 
 // undecided reports whether a task may have a build whose end the run has not seen.
-func (t *task) undecided() bool {
-	return t.note != nil && t.report == nil && t.code != client.ExitUsage
-}
-
-// noteName returns the name that distinguishes a task's notes from those of other jobs in the checkout.
-func (r *run) noteName(t *task) string {
-	if r.release != nil {
-		return "release\x00" + t.Name
-	}
-	return filepath.Base(r.file) + "\x00" + t.Name
+func (t *Task) undecided() bool {
+	return t.note != nil && t.Report == nil && t.ExitStatus != client.ExitUsage
 }
 
 // journal is the client.Journal of a task. The task's goroutine uses it.
 type journal struct {
-	run  *run
-	task *task
+	run  *Run
+	task *Task
 }
 
 // Note implements client.Journal.
@@ -76,17 +79,17 @@ func (j journal) Note(digest, id [32]byte) {
 	r, t := j.run, j.task
 	var err error
 	if t.note == nil {
-		t.note, err = r.notes.New(r.noteName(t))
+		t.note, err = r.notes.builds.New(r.noteName(t))
 	}
 	if err == nil {
 		err = t.note.Write(digest, id)
 	}
-	if err != nil && !r.unnoted.Swap(true) {
-		r.term.Say("warning: if this run is stopped, the next one will not find its builds: %v", err)
+	if err != nil && !r.notes.warned.Swap(true) {
+		r.notes.say("warning: if this run is stopped, the next one will not find its builds: %v", err)
 	}
-	err = r.last.Write(t.Name, buildnotes.Last{Build: id, Run: r.id})
-	if err != nil && !r.unnoted.Swap(true) {
-		r.term.Say("warning: gavel logs and other commands will not find this run's builds by their jobs' names: %v", err)
+	err = r.notes.last.Write(t.Name, buildnotes.Last{Build: id, Run: r.ID})
+	if err != nil && !r.notes.warned.Swap(true) {
+		r.notes.say("warning: gavel logs and other commands will not find this run's builds by their jobs' names: %v", err)
 	}
 }
 
@@ -97,7 +100,7 @@ func (j journal) Note(digest, id [32]byte) {
 // it, because they would occupy workers in vain.
 func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavelv1.Build) bool) (id [32]byte, found bool) {
 	r, t := j.run, j.task
-	left := r.notes.Take(r.noteName(t))
+	left := r.notes.builds.Take(r.noteName(t))
 	changed := len(left) > 0 && !slices.ContainsFunc(left, func(note *buildnotes.Note) bool { return note.Digest == digest })
 	for _, note := range left {
 		b := j.buildOf(ctx, note)
@@ -105,7 +108,7 @@ func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavel
 		case b == nil:
 		case t.note == nil && note.Digest == digest && usable(b):
 			t.note, id, found = note, note.Build, true
-			r.term.Say("%s: following build %s of a stopped run", t.Name, shortid.Of(id))
+			r.notes.say("%s: following build %s of a stopped run", t.Name, shortid.Of(id))
 		default:
 			j.cancel(ctx, t, note, b)
 		}
@@ -118,7 +121,7 @@ func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavel
 
 func (j journal) cancelDependents(ctx context.Context) {
 	for _, later := range j.run.dependents(j.task) {
-		for _, note := range j.run.notes.Take(j.run.noteName(later)) {
+		for _, note := range j.run.notes.builds.Take(j.run.noteName(later)) {
 			if b := j.buildOf(ctx, note); b != nil {
 				j.cancel(ctx, later, note, b)
 			}
@@ -126,22 +129,9 @@ func (j journal) cancelDependents(ctx context.Context) {
 	}
 }
 
-// dependents returns the tasks that need t, directly or through others.
-func (r *run) dependents(t *task) []*task {
-	all := []*task{t}
-	for i := 0; i < len(all); i++ {
-		for _, other := range r.tasks {
-			if slices.Contains(other.needs, all[i]) && !slices.Contains(all, other) {
-				all = append(all, other)
-			}
-		}
-	}
-	return all[1:]
-}
-
 // buildOf returns a note's build if the task's account submitted it. Otherwise it releases the note and returns nil.
 func (j journal) buildOf(ctx context.Context, note *buildnotes.Note) *gavelv1.Build {
-	farm := j.task.farm
+	farm := j.task.Farm
 	b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
 	if status.Code(err) == codes.NotFound { // the submission never arrived, or the farm has forgotten the build
 		note.Remove()
@@ -159,19 +149,19 @@ func (j journal) buildOf(ctx context.Context, note *buildnotes.Note) *gavelv1.Bu
 // already finished, the build is left to end by itself.
 //
 // note is the file in which that run recorded b. cancel removes it, unless the cancellation fails.
-func (j journal) cancel(ctx context.Context, of *task, note *buildnotes.Note, b *gavelv1.Build) {
+func (j journal) cancel(ctx context.Context, of *Task, note *buildnotes.Note, b *gavelv1.Build) {
 	if b.Verdict != "" || b.CommittedMillis > 0 { // the farm finishes the check of a result
 		note.Remove()
 		return
 	}
-	_, err := j.task.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: note.Build})
+	_, err := j.task.Farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: note.Build})
 	if err == nil {
 		note.Remove()
-		j.run.term.Say("%s: cancelled build %s of a stopped run, because this run replaces it", of.Name, shortid.Of(note.Build))
+		j.run.notes.say("%s: cancelled build %s of a stopped run, because this run replaces it", of.Name, shortid.Of(note.Build))
 		return
 	}
 	note.Leave()
 	if _, refused := errors.AsType[*api.RefusedError](err); refused { // the submission that follows reports other errors
-		j.run.term.Say("%s: build %s of a stopped run goes on: %v", of.Name, shortid.Of(note.Build), refusal.Plain(err))
+		j.run.notes.say("%s: build %s of a stopped run goes on: %v", of.Name, shortid.Of(note.Build), refusal.Plain(err))
 	}
 }
