@@ -19,7 +19,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/shortid"
 	"gavel/internal/display/words"
-	"gavel/internal/project/buildnotes"
+	"gavel/internal/project/jobrun"
 	"gavel/raftfsm/build"
 )
 
@@ -110,7 +110,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes := buildnotes.Open(ctx, connect.ProjectTop(), c.farm.Cluster()).TakeAll()
+	notes := jobrun.OpenNotes(ctx, connect.ProjectTop(), c.farm.Cluster()).TakeAll()
 	for _, note := range notes {
 		defer note.Leave() // until then no run can follow the build
 	}

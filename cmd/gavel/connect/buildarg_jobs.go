@@ -14,8 +14,8 @@ import (
 	"gavel/internal/base/userinput"
 	"gavel/internal/display/words"
 	"gavel/internal/ociimage"
-	"gavel/internal/project/buildnotes"
 	"gavel/internal/project/jobfile"
+	"gavel/internal/project/jobrun"
 )
 
 // Help is the paragraph about the arguments in a command's manual.
@@ -40,7 +40,7 @@ type BuildFinder interface {
 
 // FoundBuild is the build that an argument refers to. If the argument was a build's id, only Build is set.
 type FoundBuild struct {
-	buildnotes.Last
+	jobrun.Last
 	Job string
 }
 
@@ -102,7 +102,7 @@ func AllBuilds(ctx context.Context, farm BuildFinder, name string) ([]FoundBuild
 		return ofJobs(ctx, farm, name)
 	}
 	id, notBuild := farm.Build(ctx, name)
-	byID := []FoundBuild{{Last: buildnotes.Last{Build: id}}}
+	byID := []FoundBuild{{Last: jobrun.Last{Build: id}}}
 	if len(name) == hex.EncodedLen(len(id)) {
 		return byID, notBuild
 	}
@@ -132,7 +132,7 @@ func ofJobs(ctx context.Context, farm BuildFinder, name string) (all []FoundBuil
 	if unknown != nil { // the job may be of gavel run --file, or gavel.toml may have changed since the run
 		candidates = []string{name}
 	}
-	builds := buildnotes.OpenLast(ctx, ProjectTop(), farm.Cluster())
+	builds := jobrun.OpenLast(ctx, ProjectTop(), farm.Cluster())
 	for _, job := range candidates {
 		if last, found := builds.Read(job); found {
 			all = append(all, FoundBuild{last, job})

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/project/buildnotes"
+	"gavel/internal/project/jobrun"
 	"gavel/internal/testkit/files"
 )
 
@@ -47,7 +47,7 @@ func enter(t *testing.T, toml string, ran map[string]byte) {
 	files.Write(t, top, content)
 	files.GitIn(t, top, "init")
 	for job, digit := range ran {
-		if err := buildnotes.OpenLast(t.Context(), top, listing{}.Cluster()).Write(job, buildnotes.Last{Build: id(digit)}); err != nil {
+		if err := jobrun.OpenLast(t.Context(), top, listing{}.Cluster()).Write(job, jobrun.Last{Build: id(digit)}); err != nil {
 			t.Fatal(err)
 		}
 	}

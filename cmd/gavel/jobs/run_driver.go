@@ -14,7 +14,6 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/display/words"
-	"gavel/internal/project/buildnotes"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
@@ -51,7 +50,7 @@ func (r *run) openNotes(ctx context.Context) {
 		return
 	}
 	farm := r.farm.Cluster()
-	r.KeepNotes(buildnotes.Open(ctx, checkout, farm), buildnotes.OpenLast(ctx, r.top, farm), scope, r.term.Say)
+	r.KeepNotes(jobrun.OpenNotes(ctx, checkout, farm), jobrun.OpenLast(ctx, r.top, farm), scope, r.term.Say)
 }
 
 // Running implements jobrun.Driver.

@@ -14,14 +14,13 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/shortid"
-	"gavel/internal/project/buildnotes"
 	"gavel/raftfsm/build"
 )
 
 // runNotes are the files in which a run records its builds.
 type runNotes struct {
-	builds *buildnotes.Notes
-	last   *buildnotes.LastBuilds
+	builds *Notes
+	last   *LastBuilds
 	scope  string
 	say    func(format string, args ...any)
 	warned atomic.Bool // the user knows that a note could not be written
@@ -29,7 +28,7 @@ type runNotes struct {
 
 // KeepNotes makes the run record its builds, so that a later run can resume them. scope distinguishes the run's jobs
 // from other jobs of the same names in the checkout. say prints a message for the user.
-func (r *Run) KeepNotes(builds *buildnotes.Notes, last *buildnotes.LastBuilds, scope string, say func(format string, args ...any)) {
+func (r *Run) KeepNotes(builds *Notes, last *LastBuilds, scope string, say func(format string, args ...any)) {
 	r.notes = &runNotes{builds: builds, last: last, scope: scope, say: say}
 }
 
@@ -87,7 +86,7 @@ func (j journal) Note(digest, id [32]byte) {
 	if err != nil && !r.notes.warned.Swap(true) {
 		r.notes.say("warning: if this run is stopped, the next one will not find its builds: %v", err)
 	}
-	err = r.notes.last.Write(t.Name, buildnotes.Last{Build: id, Run: r.ID})
+	err = r.notes.last.Write(t.Name, Last{Build: id, Run: r.ID})
 	if err != nil && !r.notes.warned.Swap(true) {
 		r.notes.say("warning: gavel logs and other commands will not find this run's builds by their jobs' names: %v", err)
 	}
@@ -101,7 +100,7 @@ func (j journal) Note(digest, id [32]byte) {
 func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavelv1.Build) bool) (id [32]byte, found bool) {
 	r, t := j.run, j.task
 	left := r.notes.builds.Take(r.noteName(t))
-	changed := len(left) > 0 && !slices.ContainsFunc(left, func(note *buildnotes.Note) bool { return note.Digest == digest })
+	changed := len(left) > 0 && !slices.ContainsFunc(left, func(note *Note) bool { return note.Digest == digest })
 	for _, note := range left {
 		b := j.buildOf(ctx, note)
 		switch {
@@ -130,7 +129,7 @@ func (j journal) cancelDependents(ctx context.Context) {
 }
 
 // buildOf returns a note's build if the task's account submitted it. Otherwise it releases the note and returns nil.
-func (j journal) buildOf(ctx context.Context, note *buildnotes.Note) *gavelv1.Build {
+func (j journal) buildOf(ctx context.Context, note *Note) *gavelv1.Build {
 	farm := j.task.Farm
 	b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
 	if status.Code(err) == codes.NotFound { // the submission never arrived, or the farm has forgotten the build
@@ -149,7 +148,7 @@ func (j journal) buildOf(ctx context.Context, note *buildnotes.Note) *gavelv1.Bu
 // already finished, the build is left to end by itself.
 //
 // note is the file in which that run recorded b. cancel removes it, unless the cancellation fails.
-func (j journal) cancel(ctx context.Context, of *Task, note *buildnotes.Note, b *gavelv1.Build) {
+func (j journal) cancel(ctx context.Context, of *Task, note *Note, b *gavelv1.Build) {
 	if b.Verdict != "" || b.CommittedMillis > 0 { // the farm finishes the check of a result
 		note.Remove()
 		return

@@ -9,7 +9,6 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/project/buildnotes"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/proof/lineage"
@@ -52,7 +51,7 @@ type Task struct {
 	ExitStatus int
 	Took       time.Duration
 	Result     placeoutputs.Result // what it has downloaded, relative to its Dir
-	note       *buildnotes.Note    // names its newest build; nil until it has one
+	note       *Note    // names its newest build; nil until it has one
 
 	Unwritten []client.Unwritten // set when the results are placed
 }

@@ -1,4 +1,4 @@
-package buildnotes
+package jobrun
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 
 func TestTheLastBuildIsReadWhileItsRunLivesAndLongAfter(t *testing.T) {
 	for _, dir := range []string{repository(t), t.TempDir()} {
-		notes, builds := Open(t.Context(), dir, farm), OpenLast(t.Context(), dir, farm)
+		notes, builds := OpenNotes(t.Context(), dir, farm), OpenLast(t.Context(), dir, farm)
 		living := noted(t, notes, "test", 'b')
 		for _, build := range []byte("ab") {
 			if err := builds.Write("test", Last{Build: [32]byte{build}, Run: "run"}); err != nil {

@@ -1,4 +1,4 @@
-package buildnotes
+package jobrun
 
 import (
 	"context"
@@ -39,7 +39,7 @@ type LastBuilds struct{ place *Notes }
 
 // OpenLast returns the last builds of the project whose top directory is top.
 func OpenLast(ctx context.Context, top string, cluster [32]byte) *LastBuilds {
-	return &LastBuilds{Open(ctx, top, cluster)}
+	return &LastBuilds{OpenNotes(ctx, top, cluster)}
 }
 
 // paths returns the places at which a job's file may be.

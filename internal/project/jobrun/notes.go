@@ -1,9 +1,4 @@
-// Package buildnotes stores a note, a small file, for each build that gavel run or gavel release has submitted from a
-// checkout. It also stores the last build of each job. It never contacts a farm.
-//
-// A run locks its notes, and removes them when it finishes normally. So a note that can be locked was left by a run
-// that has ended, however it ended.
-package buildnotes
+package jobrun
 
 import (
 	"bytes"
@@ -41,9 +36,9 @@ type Notes struct {
 	prefix string   // of the project in its checkout
 }
 
-// Open returns the notes of the checkout that contains the directory top. They are stored in the git directory, which
+// OpenNotes returns the notes of the checkout that contains the directory top. They are stored in the git directory, which
 // is never uploaded to a build. If there is no writable git directory, they are stored in the user's cache.
-func Open(ctx context.Context, top string, cluster [32]byte) *Notes {
+func OpenNotes(ctx context.Context, top string, cluster [32]byte) *Notes {
 	n := &Notes{farm: hex.EncodeToString(cluster[:8]) + "-"}
 	home := top
 	if out, err := gitcheckout.Git(ctx, top, "rev-parse", "--absolute-git-dir", "--show-prefix").Output(); err == nil {

@@ -1,4 +1,4 @@
-package buildnotes
+package jobrun
 
 import (
 	"os"
@@ -43,11 +43,11 @@ func buildsOf(notes []*Note) (builds string) {
 
 func TestOnlyTheNotesOfEndedRunsAreTaken(t *testing.T) {
 	for _, dir := range []string{repository(t), t.TempDir()} {
-		n := Open(t.Context(), dir, farm)
+		n := OpenNotes(t.Context(), dir, farm)
 		living := noted(t, n, "test", 'l')
 		noted(t, n, "test", 's').Leave()
 		noted(t, n, "test", 'r').Remove()
-		taken := Open(t.Context(), dir+"/.", farm).Take("test")
+		taken := OpenNotes(t.Context(), dir+"/.", farm).Take("test")
 		if second := n.TakeAll(); len(second) != 0 {
 			t.Errorf("a second run got the notes %q", buildsOf(second))
 		}
@@ -63,25 +63,25 @@ func TestOnlyTheNotesOfEndedRunsAreTaken(t *testing.T) {
 
 func TestANoteBelongsToOneJobOfOneProjectOnOneFarm(t *testing.T) {
 	dir := repository(t)
-	noted(t, Open(t.Context(), dir, farm), "test", 'a').Leave()
+	noted(t, OpenNotes(t.Context(), dir, farm), "test", 'a').Leave()
 	for name, got := range map[string][]*Note{
-		"job":      Open(t.Context(), dir, farm).Take("lint"),
-		"project":  Open(t.Context(), filepath.Join(dir, "sub"), farm).Take("test"),
-		"checkout": Open(t.Context(), repository(t), farm).TakeAll(),
-		"farm":     Open(t.Context(), dir, otherFarm).TakeAll(),
+		"job":      OpenNotes(t.Context(), dir, farm).Take("lint"),
+		"project":  OpenNotes(t.Context(), filepath.Join(dir, "sub"), farm).Take("test"),
+		"checkout": OpenNotes(t.Context(), repository(t), farm).TakeAll(),
+		"farm":     OpenNotes(t.Context(), dir, otherFarm).TakeAll(),
 	} {
 		if len(got) > 0 {
 			t.Errorf("another %s got the note", name)
 		}
 	}
 	t.Setenv("XDG_CACHE_HOME", t.TempDir()) // as in a new container with the same checkout
-	if got := buildsOf(Open(t.Context(), filepath.Join(dir, "sub"), farm).TakeAll()); got != "a" {
+	if got := buildsOf(OpenNotes(t.Context(), filepath.Join(dir, "sub"), farm).TakeAll()); got != "a" {
 		t.Errorf("the checkout has the notes %q", got)
 	}
 }
 
 func TestTheLastWholeLineCountsAndOldNotesGo(t *testing.T) {
-	n := Open(t.Context(), repository(t), farm)
+	n := OpenNotes(t.Context(), repository(t), farm)
 	note := noted(t, n, "test", 'a')
 	for range 100 {
 		if err := note.Write([32]byte{7}, [32]byte{'b'}); err != nil {
