@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/logins"
+	"gavel/internal/logins/keychange"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
@@ -128,18 +128,6 @@ all of them.`,
 	}))
 }
 
-// keyOwner returns the current key and the key history of the named account.
-func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHistory, error) {
-	answer, err := f.Farm().Keys(ctx, &gavelv1.KeysRequest{Name: name})
-	if err != nil {
-		return nil, fmt.Errorf("looking up the key of %s: %w", name, refusal.Plain(err))
-	}
-	if len(answer.Keys) != 1 || len(answer.Keys[0].Account) != 32 {
-		return nil, fmt.Errorf("the farm returned %d key records for %s, want exactly one valid record", len(answer.Keys), name)
-	}
-	return answer.Keys[0], nil
-}
-
 // warnOfWorker prints a warning if the key belongs to a worker whose loss would leave a pool with too few workers.
 func warnOfWorker(ctx context.Context, f *client.Farm, term *cli.Terminal, h *gavelv1.KeyHistory) {
 	if h.Role == escrow.Worker.String() {
@@ -168,7 +156,7 @@ func showKeyHistory(ctx context.Context, call *connect.Call) error {
 	if err != nil {
 		return err
 	}
-	h, err := keyOwner(ctx, f, call.Args[0])
+	h, err := keychange.History(ctx, f, call.Args[0])
 	if err != nil {
 		return err
 	}
@@ -206,7 +194,7 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 		if err != nil {
 			return err
 		}
-		h, err := keyOwner(ctx, f, call.Args[0])
+		h, err := keychange.History(ctx, f, call.Args[0])
 		if err != nil {
 			return err
 		}
@@ -302,7 +290,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 	if err != nil {
 		return err
 	}
-	h, err := keyOwner(ctx, f, name)
+	h, err := keychange.History(ctx, f, name)
 	if err != nil {
 		return err
 	}
@@ -339,36 +327,22 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 	return nil
 }
 
-// signRotation returns the command that replaces the key of h by fresh. The key oldKey signs it only for the cluster,
-// because an account's old key sends the command.
-func signRotation(ctx context.Context, farm build.ID, h *gavelv1.KeyHistory, fresh *keys.Signer, oldKey string, with []string) (m *build.Rotate, err error) {
-	m = &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public}
-	msg := build.RotationBytes(farm, m.Account, m.OldKey, fresh.ID)
-	if m.Possession, err = fresh.Sign(msg); err != nil {
-		return nil, err
-	}
+// signRotation loads the key files that sign the replacement of h's key by fresh, and returns the signed command. The
+// key oldKey signs only for the cluster.
+func signRotation(ctx context.Context, farm build.ID, h *gavelv1.KeyHistory, fresh *keys.Signer, oldKey string, with []string) (_ *build.Rotate, err error) {
+	var old *keys.Signer
 	if h.Role == ClusterName && oldKey != "" {
-		old, err := keys.Load(ctx, oldKey)
-		if err != nil {
+		if old, err = keys.Load(ctx, oldKey); err != nil {
 			return nil, cli.Usage("%v", err)
 		}
-		if m.Old, err = old.Sign(msg); err != nil {
-			return nil, err
-		}
 	}
-	for _, path := range with {
-		s, err := keys.Load(ctx, path)
-		if err != nil {
+	coordinators := make([]*keys.Signer, len(with))
+	for i, path := range with {
+		if coordinators[i], err = keys.Load(ctx, path); err != nil {
 			return nil, cli.Usage("%v", err)
 		}
-		sig, err := s.Sign(msg)
-		if err != nil {
-			return nil, err
-		}
-		m.Vouches = append(m.Vouches, build.Vouch{Coordinator: s.ID, Signature: sig})
 	}
-	slices.SortFunc(m.Vouches, func(a, b build.Vouch) int { return slices.Compare(a.Coordinator[:], b.Coordinator[:]) })
-	return m, nil
+	return keychange.SignRotation(farm, h, fresh, old, coordinators)
 }
 
 // ClusterName is the name of the cluster's own key in the commands of gavel keys.

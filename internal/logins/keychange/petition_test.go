@@ -1,4 +1,4 @@
-package keys
+package keychange
 
 import (
 	"bytes"
@@ -13,11 +13,11 @@ import (
 func FuzzPetition(f *testing.F) {
 	named := []byte("the new key")
 	for _, key := range [][]byte{named, []byte("another")} {
-		f.Add(petitionPrefix + base64.RawURLEncoding.EncodeToString(wire.Encode(&petition{build.ID{1}, build.Rotate{NewKey: key}})))
+		f.Add(petitionPrefix + base64.RawURLEncoding.EncodeToString(wire.Encode(&Petition{build.ID{1}, build.Rotate{NewKey: key}})))
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		p := &petition{Rotate: build.Rotate{NewKey: bytes.Clone(named)}}
-		if p.parse(line) == nil && (!bytes.Equal(p.NewKey, named) || p.cluster == build.ID{}) {
+		p := &Petition{Rotate: build.Rotate{NewKey: bytes.Clone(named)}}
+		if p.Parse(line) == nil && (!bytes.Equal(p.NewKey, named) || p.Cluster == build.ID{}) {
 			t.Errorf("%q gives %+v", line, p)
 		}
 	})
