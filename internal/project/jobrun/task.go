@@ -51,7 +51,7 @@ type Task struct {
 	ExitStatus int
 	Took       time.Duration
 	Result     placeoutputs.Result // what it has downloaded, relative to its Dir
-	note       *Note    // names its newest build; nil until it has one
+	note       *Note               // names its newest build; nil until it has one
 
 	Unwritten []client.Unwritten // set when the results are placed
 }
