@@ -1,14 +1,18 @@
 package fetchproof
 
 import (
-	"github.com/spf13/pflag"
+	"flag"
 
-	"gavel/internal/proof/requirement"
-	"gavel/verify/dossier"
+	"github.com/spf13/pflag"
 )
 
-// BarFlags adds the flags that lower or raise the bar of a check.
-func BarFlags(f *pflag.FlagSet, r *dossier.Request) {
-	f.VarPF(requirement.StrictFlag{Lax: &r.Lax}, "strict", "", requirement.StrictUsage).NoOptDefVal = "true"
-	f.Var(requirement.ValidatorsFlag{Validators: &r.Validators}, "validators", requirement.ValidatorsUsage)
+// FlagSet makes a command's flags a check.FlagSet.
+type FlagSet struct{ *pflag.FlagSet }
+
+// Var defines a flag. The value must be a pflag.Value. A boolean flag needs no argument, as in package flag.
+func (f FlagSet) Var(value flag.Value, name, usage string) {
+	defined := f.VarPF(value.(pflag.Value), name, "", usage)
+	if defined.Value.Type() == "bool" {
+		defined.NoOptDefVal = "true"
+	}
 }

@@ -85,7 +85,7 @@ Exit status:
 	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
 	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
-	fetchproof.BarFlags(f, &s.Request.Request)
+	check.BarFlags(fetchproof.FlagSet{FlagSet: f}, &s.Request.Request)
 	f.Var(recoveryids.Flag{IDs: &s.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
 	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")

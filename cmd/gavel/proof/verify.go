@@ -10,7 +10,6 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/base/repeatedflag"
 	"gavel/internal/logins"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/verifying"
@@ -207,22 +206,25 @@ Exit status, with the verdict of --json:
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
 	f.BoolVar(&s.online, "online", false, "for a release: fail if the farm's log gives no recent list of withdrawals and revoked keys; --online=false asks no log")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
-	fetchproof.BarFlags(f, &s.request)
-	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
-	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust; it is in hex, as gavel cluster status shows it")
-	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
-	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
-	f.StringVar(&s.request.With, "with", "", "the `DIR` with the files that belong to BUNDLE (default: where BUNDLE is)")
-	f.Var(repeatedflag.Flag{First: &s.request.Status, More: &s.request.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it for more (default: the one beside BUNDLE)")
-	f.BoolVar(&s.request.Alone, "alone", false, "check only BUNDLE and --key, and not the files beside BUNDLE")
-	f.Var(repeatedflag.Flag{First: &s.request.Policy, More: &s.request.MorePolicies}, "policy", "a `FILE` with your own conditions; all must be met; repeat it for more")
-	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")
-	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
-	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")
+	shared := fetchproof.FlagSet{FlagSet: f}
+	check.TrustFlags(shared, &s.request, check.TrustUsage{
+		Cluster:  "the `ID` of the farm that you trust; it is in hex, as gavel cluster status shows it",
+		Genesis:  "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)",
+		GroupKey: "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)",
+		Status:   "a recent status list, `FILE`, that you have from the farm itself; repeat it for more (default: the one beside BUNDLE)",
+		Policy:   "a `FILE` with your own conditions; all must be met; repeat it for more",
+		AsOf:     "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339",
+		Witness:  "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more",
+		Quorum:   "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)",
+	})
+	check.BundleFlags(shared, &s.request, check.BundleUsage{
+		Key:   "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm",
+		With:  "the `DIR` with the files that belong to BUNDLE (default: where BUNDLE is)",
+		Alone: "check only BUNDLE and --key, and not the files beside BUNDLE",
+	})
 	f.StringVar(&s.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.source, "source", "", "compare the steps with the commit that a local `CLONE` has checked out; a BUILD or BUNDLE may name another commit of the clone's branches and tags")
 	f.StringVar(&s.job, "job", "", check.JobUsage)
-	f.Var(recoveryids.Flag{IDs: &s.request.Recoveries}, "recovery", recoveryids.FlagUsage)
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c

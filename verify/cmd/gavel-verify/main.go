@@ -22,7 +22,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"gavel/internal/base/recoveryids"
@@ -103,13 +102,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 	return verdict.Status()
 }
 
-// listFlag is a flag that may be repeated.
-type listFlag []string
-
-func (*listFlag) Repeatable()          {}
-func (l *listFlag) String() string     { return strings.Join(*l, " ") }
-func (l *listFlag) Set(s string) error { *l = append(*l, s); return nil }
-
 func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ContinueOnError)
 	f.SetOutput(stderr)
@@ -140,26 +132,27 @@ func parseFlags(f *flag.FlagSet, args []string) (err error) {
 func defineTrustFlags(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
 	r.ReadEnvironment()
-	f.Var(requirement.StrictFlag{Lax: &r.Lax}, "strict", requirement.StrictUsage)
-	f.Var(requirement.ValidatorsFlag{Validators: &r.Validators}, "validators", requirement.ValidatorsUsage)
-	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
-	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
-	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
-	f.Var(repeatedflag.Flag{First: &r.Status, More: &r.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one "+where+")")
-	f.Var(repeatedflag.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
-	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
-	f.Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
-	f.Var((*listFlag)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
-	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
+	check.TrustFlags(f, r, check.TrustUsage{
+		Cluster:  "the farm's `ID` in hex: the genesis must have it",
+		Genesis:  "the farm's genesis `FILE` (default: the one " + where + ", taken as given)",
+		GroupKey: "the coordinators' group key in `HEX`",
+		Status:   "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one " + where + ")",
+		Policy:   "a `FILE` of demands that must all be kept; repeat it",
+		AsOf:     "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339",
+		Witness:  "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it",
+		Quorum:   "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)",
+	})
 }
 
 func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, requirement.Verdict, bool, error) {
 	var r dossier.Request
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
 	defineTrustFlags(f, &r, "beside BUNDLE")
-	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
-	f.StringVar(&r.With, "with", "", "the `DIR` where the rest lies (default: that of BUNDLE)")
-	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
+	check.BundleFlags(f, &r, check.BundleUsage{
+		Key:   "the signer's public `KEY` in PEM",
+		With:  "the `DIR` where the rest lies (default: that of BUNDLE)",
+		Alone: "look at BUNDLE and --key, and at nothing beside it",
+	})
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parseFlags(f, args); err != nil {
 		return nil, requirement.Failed, false, err
@@ -192,7 +185,7 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	var named dossier.Request
 	named.ReadEnvironment()
 	r := audit.Request{Known: slices.Concat(named.Known, named.Own), Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
-	var since, receipts listFlag
+	var since, receipts repeatedflag.List
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
 	f.StringVar(&r.URL, "url", "", "the `URL` of a served log")
