@@ -3,6 +3,7 @@ package client
 import (
 	reapi "gavel/api/action"
 	"gavel/api/refusal"
+	"gavel/internal/project/jobfile"
 	"gavel/internal/protocol/junit"
 )
 
@@ -44,10 +45,12 @@ func (o *Order) CheckReports() error {
 func (o *Order) declareReports() error {
 	a := &o.Action
 	reports, err := cleanPaths("report", o.Reports)
-	if len(a.Outputs) == 0 {
-		a.Annexed, a.Test, a.Outputs = true, true, reports
-	} else if len(reports) > 0 {
-		a.Annexed, a.Reports = true, reports
+	declared := jobfile.DeclareResults(a.Outputs, reports)
+	a.Outputs = declared.Outputs
+	a.Test = a.Test || declared.Test // the caller may have set these fields itself
+	a.Annexed = a.Annexed || declared.Annexed
+	if declared.Reports != nil {
+		a.Reports = declared.Reports
 	}
 	return err
 }

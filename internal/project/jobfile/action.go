@@ -22,6 +22,24 @@ func ReleaseSalt(recipe uint8, job, file, commit, tag string) string {
 	return fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", recipe, job, file, commit, tag)
 }
 
+// Results are the fields of an action that say which files it returns. See action.Action for their meaning.
+type Results struct {
+	Outputs, Reports []string
+	Test, Annexed    bool
+}
+
+// DeclareResults returns the Results of a job with these outputs and reports. A job without outputs is a test, and the
+// action of a test lists the reports as its outputs.
+func DeclareResults(outputs, reports []string) Results {
+	switch {
+	case len(outputs) == 0:
+		return Results{Outputs: reports, Test: true, Annexed: true}
+	case len(reports) == 0:
+		return Results{Outputs: outputs}
+	}
+	return Results{Outputs: outputs, Reports: reports, Annexed: true}
+}
+
 // Image returns the job's image as the file names it, or NoImage.
 func (j *Job) Image() string { return append(j.values("image"), NoImage)[0] }
 

@@ -103,11 +103,9 @@ func (d *derivation) declareResults() {
 		slices.Sort(paths)
 		return slices.Compact(paths)
 	}
-	d.Outputs, d.Reports = clean(d.job.Outputs()), clean(d.job.Reports())
-	if len(d.Outputs) == 0 { // a test
-		d.Test, d.Outputs, d.Reports = true, d.Reports, nil
-	}
-	d.Annexed = d.Test || len(d.Reports) > 0
+	declared := jobfile.DeclareResults(clean(d.job.Outputs()), clean(d.job.Reports()))
+	d.Outputs, d.Reports = declared.Outputs, declared.Reports
+	d.Test, d.Annexed = declared.Test, declared.Annexed
 }
 
 // declares reports whether a path is one of the action's outputs or reports, or lies in one.

@@ -106,11 +106,9 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
 	reports := slices.Sorted(slices.Values(j.Reports()))
 	j.Order.Reports = nil
-	if len(a.Outputs) == 0 {
-		a.Annexed, a.Test, a.Outputs = true, true, reports
-	} else if len(reports) > 0 {
-		a.Annexed, a.Reports = true, reports
-	}
+	declared := jobfile.DeclareResults(a.Outputs, reports)
+	a.Outputs, a.Reports = declared.Outputs, declared.Reports
+	a.Test, a.Annexed = declared.Test, declared.Annexed
 	var image imageenv.Settings
 	if a.Root != sandbox.HostRoot {
 		if image, err = imageenv.Of(config); err != nil {
