@@ -212,10 +212,13 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 
 // imageConfig returns the configuration of an image, or nil. A release has these apart from its blobs.
 func (g *graph) imageConfig(sum lineage.Sum) []byte {
-	if r := g.proof.Release; r != nil {
-		return lineage.NewBlobs(r.Images)[sum]
+	if g.proof.Release == nil {
+		return g.blobs[sum]
 	}
-	return g.blobs[sum]
+	if g.images == nil {
+		g.images = lineage.NewBlobs(g.proof.Release.Images)
+	}
+	return g.images[sum]
 }
 
 // fileOf returns a step's output as the input of another step.

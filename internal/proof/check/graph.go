@@ -22,6 +22,7 @@ import (
 type graph struct {
 	proof    *lineage.Proof
 	blobs    lineage.Blobs
+	images   lineage.Blobs // the configurations of a release's images; nil until imageConfig needs them
 	steps    []*step
 	contents map[identity]*content
 	// wholes has the whole outputs of the steps. wholesByName lists them by their names alone.
