@@ -310,7 +310,7 @@ func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 		}
 	}
 	slices.SortFunc(a.Env, func(a, b attest.EnvVar) int { return strings.Compare(a.Name, b.Name) })
-	if slices.ContainsFunc(s.entries, func(e tree.Entry) bool { return strings.HasPrefix(e.Path, fetch.ProjectDir+"/") }) {
+	if slices.ContainsFunc(s.entries, func(e tree.Entry) bool { return strings.HasPrefix(e.Path, packagelocks.ProjectDir+"/") }) {
 		a.Argv = action.WithProjectFiles(a.Argv)
 	}
 }

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"gavel/api/action"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
 	"gavel/internal/testkit/packageregistry"
@@ -62,7 +64,8 @@ func bringText(t *testing.T, name, text string) (*Set, error) {
 	return Bring(t.Context(), fetch.New(t.TempDir()), directory(t, map[string]string{name: text}), []string{name}, "", Observer{})
 }
 
-// laidOut returns the files of a set by their paths.
+// laidOut returns the files of a set by their paths. It also checks that packagelocks.MayCopy allows each file that the
+// set puts into the project.
 func laidOut(t *testing.T, s *Set) map[string]string {
 	out := map[string]string{}
 	for _, e := range s.entries {
@@ -76,8 +79,29 @@ func laidOut(t *testing.T, s *Set) map[string]string {
 			t.Fatal(err)
 		}
 		out[e.Path] = string(raw)
+		if name, copied := strings.CutPrefix(e.Path, packagelocks.ProjectDir+"/"); copied && !packagelocks.MayCopy(name) {
+			t.Errorf("the build gets %s in its project, but a check against the commit would refuse that file", name)
+		}
 	}
 	return out
+}
+
+// A check against the commit accepts only the copied files that MayCopy allows. These formats are recoded if they are in
+// UTF-16, so the build gets a copy. TestFormats and TestMirrorOfPnpm cover the other copies, through laidOut.
+func TestMayCopyAllowsARecodedLockFile(t *testing.T) {
+	for _, f := range formats(t) {
+		wide := []byte{0xff, 0xfe}
+		for _, ascii := range []byte(f.text) {
+			wide = append(wide, ascii, 0)
+		}
+		s, err := bringText(t, f.name, string(wide))
+		if err != nil {
+			t.Fatalf("%s: %v", f.name, err)
+		}
+		if laidOut(t, s)[path.Join("tool", fetch.InProject(f.name))] == "" {
+			t.Errorf("the build gets no copy of %s", f.name)
+		}
+	}
 }
 
 func TestFormats(t *testing.T) {

@@ -9,12 +9,16 @@ import (
 // Root is the directory in which a build finds its packages.
 const Root = "/build/deps"
 
+// ProjectDir is a directory in Root, beside the tools' package directories. CopyCommand copies its files into the
+// project's directory.
+const ProjectDir = "project"
+
 // None is the value of --lock that selects no lock file.
 const None = "none"
 
 // CopyCommand stands before a command whose tool looks for packages only in the project's directory. The build makes the
 // copy, so that its sources stay exactly the project's files.
-var CopyCommand = []string{"/bin/sh", "-c", "cp -Rf " + Root + `/project/. . && exec "$@"`, "sh"}
+var CopyCommand = []string{"/bin/sh", "-c", "cp -Rf " + Root + "/" + ProjectDir + `/. . && exec "$@"`, "sh"}
 
 // MayCopy reports whether CopyCommand may put a file into the project: a lock file that gavel has rewritten, the settings
 // of npm or pnpm, or a download of Meson.

@@ -1,14 +1,14 @@
 package fetch
 
-import "path"
+import (
+	"path"
 
-// ProjectDir is a directory beside the tools' package directories. Its files are copied into the project's directory in
-// the build before the command starts.
-const ProjectDir = "project"
+	"gavel/internal/base/packagelocks"
+)
 
 // InProject returns the File.Place for a file that a tool looks for only in the project's directory. The project on
-// this machine is not changed.
-func InProject(name string) string { return path.Join("..", ProjectDir, name) }
+// this machine is not changed. packagelocks.MayCopy must allow the name, or the build fails gavel verify --source.
+func InProject(name string) string { return path.Join("..", packagelocks.ProjectDir, name) }
 
 // Wanted lists the files, commits and settings that the lock files of one tool need. Each sibling package
 // builds it for its own tool, with a function of this form:

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/imageenv"
+	"gavel/internal/base/packagelocks"
 	"gavel/internal/base/shortid"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/proof/lineage"
@@ -193,7 +194,7 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 	entries := 0
 	err := g.blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
 		entries += 1 + (len(f.Path)+len(f.Target))/entryBytes
-		if name, below := strings.CutPrefix(f.Path, attest.DependenciesDir+"/project/"); below && !isDir && s.recipe.Beside {
+		if name, below := strings.CutPrefix(f.Path, attest.DependenciesDir+"/"+packagelocks.ProjectDir+"/"); below && !isDir && s.recipe.Beside {
 			out.copied = append(out.copied, name)
 		}
 		name, isSource := sources.sourcePath(f.Path)
