@@ -10,17 +10,17 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/remote/s3"
-	"gavel/internal/testkit/fakes3"
+	"gavel/internal/testkit/httpfakes"
 	"gavel/internal/testkit/ports"
 )
 
 // With the bucket down no coordinator was ready, so a load balancer had none, and no client could learn the reason.
 func TestALoadBalancerKeepsCoordinatorsThatAllLackTheBucket(t *testing.T) {
-	for _, pair := range fakes3.Env {
+	for _, pair := range httpfakes.S3Env {
 		name, value, _ := strings.Cut(pair, "=")
 		t.Setenv(name, value)
 	}
-	c, bucket, metrics := newCluster(t, 2), fakes3.New(t), ports.Apart(t, 2)
+	c, bucket, metrics := newCluster(t, 2), httpfakes.StartS3(t), ports.Apart(t, 2)
 	c.in.OpenBucket = s3.Open
 	var reaches [2]atomic.Bool
 	for i := range c.configs {

@@ -21,7 +21,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/cas/remote/s3"
 	"gavel/internal/store/rows"
-	"gavel/internal/testkit/fakes3"
+	"gavel/internal/testkit/httpfakes"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 )
@@ -31,7 +31,7 @@ const day = 24 * time.Hour
 // farm is coordinators with one bucket. The first leads.
 type farm struct {
 	*testing.T
-	*fakes3.Server
+	*httpfakes.S3
 	periods Periods
 	stores  []*BucketStore
 	apart   bool // they cannot ask each other
@@ -56,11 +56,11 @@ func (p peer) Get(ctx context.Context, q *gavelv1.MirrorKeys, _ ...grpc.CallOpti
 }
 
 func newFarm(t *testing.T, coordinators int) *farm {
-	for _, variable := range fakes3.Env {
+	for _, variable := range httpfakes.S3Env {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
-	f := &farm{t, fakes3.New(t), Periods{Known: true, Blobs: 30 * day}, make([]*BucketStore, coordinators), false}
+	f := &farm{t, httpfakes.StartS3(t), Periods{Known: true, Blobs: 30 * day}, make([]*BucketStore, coordinators), false}
 	for i := range f.stores {
 		f.replace(i)
 	}

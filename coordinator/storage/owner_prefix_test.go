@@ -9,7 +9,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/cas/remote/s3"
-	"gavel/internal/testkit/fakes3"
+	"gavel/internal/testkit/httpfakes"
 )
 
 const place = "s3://builds/farm"
@@ -25,16 +25,16 @@ func checkOwner(t *testing.T, err error) {
 
 type bucket struct {
 	t       *testing.T
-	server  *fakes3.Server
+	server  *httpfakes.S3
 	service remote.Service
 }
 
 func newBucket(t *testing.T) bucket {
-	for _, variable := range fakes3.Env {
+	for _, variable := range httpfakes.S3Env {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
-	server := fakes3.New(t)
+	server := httpfakes.StartS3(t)
 	server.OnePrefix = true
 	at, err := remote.Parse(server.Store)
 	checkOwner(t, err)

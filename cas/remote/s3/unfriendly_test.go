@@ -15,11 +15,11 @@ import (
 	"gavel/cas/health"
 	"gavel/cas/remote"
 	"gavel/internal/base/httpretry"
-	"gavel/internal/testkit/fakes3"
+	"gavel/internal/testkit/httpfakes"
 )
 
 func fake(t *testing.T, address string) *bucket {
-	for _, variable := range fakes3.Env {
+	for _, variable := range httpfakes.S3Env {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
@@ -33,7 +33,7 @@ func fake(t *testing.T, address string) *bucket {
 
 // One blob that was told to slow down three times once failed its batch, and made the coordinator unready.
 func TestABucketThatSaysSlowDown(t *testing.T) {
-	server, ctx := fakes3.New(t), t.Context()
+	server, ctx := httpfakes.StartS3(t), t.Context()
 	server.Faults.Percent, server.PageKeys = 30, 7
 	b, watch := fake(t, server.Store), health.New("s3", slog.New(slog.DiscardHandler))
 	s := remote.New(b, watch, t.TempDir())
@@ -58,7 +58,7 @@ func TestABucketThatSaysSlowDown(t *testing.T) {
 
 func TestLargeTransfersRepeatOnlyWhatFailed(t *testing.T) {
 	for size, writes := range map[int]int{2 << 20: 1, 17 << 20: 4} {
-		server, content := fakes3.New(t), make([]byte, size)
+		server, content := httpfakes.StartS3(t), make([]byte, size)
 		server.Faults.Drop, server.Faults.Refuse, server.Faults.CutAfter = 1, 1, size/3
 		_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 		b, d := fake(t, server.Store), cas.Of(content)
@@ -74,7 +74,7 @@ func TestLargeTransfersRepeatOnlyWhatFailed(t *testing.T) {
 
 // The store stayed unavailable under such a policy, because it asked with HeadBucket whether the bucket exists.
 func TestAPolicyForOnePrefix(t *testing.T) {
-	server, ctx, d := fakes3.New(t), t.Context(), cas.Of([]byte("blob"))
+	server, ctx, d := httpfakes.StartS3(t), t.Context(), cas.Of([]byte("blob"))
 	server.OnePrefix, server.Region = true, "elsewhere"
 	address := strings.Replace(server.Store, "region=here&", "", 1)
 	b := fake(t, address)

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/internal/testkit/fakes3"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // An action with 200 inputs once cost 379 requests, and a sweep wrote an object for each piece of evidence. Later each
@@ -23,9 +23,9 @@ import (
 func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	t.Parallel()
 	const coordinators, actions, inputs = 3, 3, 200
-	ctx, bucket := t.Context(), fakes3.New(t)
+	ctx, bucket := t.Context(), httpfakes.StartS3(t)
 	bucket.Faults.Percent, bucket.OneWrite = 30, true
-	f := takeApart(farmtest.New(t, "--private", "--coordinators", fmt.Sprint(coordinators), "--workers", "3"), fakes3.Env, "--store", bucket.Store)
+	f := takeApart(farmtest.New(t, "--private", "--coordinators", fmt.Sprint(coordinators), "--workers", "3"), httpfakes.S3Env, "--store", bucket.Store)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

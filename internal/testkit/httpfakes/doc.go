@@ -1,2 +1,2 @@
-// Package httpfakes gives tests a busy HTTP server and a web proxy, both on loopback.
+// Package httpfakes gives tests a busy HTTP server, a web proxy and an S3 server, all on loopback.
 package httpfakes

@@ -1,6 +1,4 @@
-// Package fakes3 is a small S3 server in memory, which counts its requests. It checks no signature.
-// Its habits are those that the documentation of S3, R2 and GCS describes.
-package fakes3
+package httpfakes
 
 import (
 	"bytes"
@@ -19,20 +17,19 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"gavel/internal/testkit/httpfakes"
 )
 
-// Env is the environment of a client.
-var Env = []string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=testtest", "AWS_SESSION_TOKEN="}
+// S3Env is the environment of a client of S3.
+var S3Env = []string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=testtest", "AWS_SESSION_TOKEN="}
 
-// Server has one bucket.
-type Server struct {
+// S3 is a small S3 server in memory with one bucket. It counts its requests, and checks no signature. It behaves as the
+// documentation of S3, R2 and GCS describes.
+type S3 struct {
 	// Store is the value for --store.
 	Store string
 
 	// Faults throttles and cuts. Its refusal is S3's. Set it and the following fields while no request is under way.
-	Faults *httpfakes.Unfriendly
+	Faults *Unfriendly
 	// OneWrite refuses a second write to a key within a second with 429, as R2 and GCS do.
 	OneWrite bool
 	// OnePrefix is a policy for the prefix farm/ alone. It refuses HeadBucket and GetBucketLocation, and does not tell that a key is absent.
@@ -53,10 +50,10 @@ type object struct {
 	written time.Time
 }
 
-// New starts a server on the loopback interface. It ends with the test.
-func New(t testing.TB) *Server {
-	s := &Server{objects: map[string]object{}, requests: map[string]int{}, parts: map[string][]byte{}, PageKeys: 1000}
-	s.Faults = &httpfakes.Unfriendly{Next: s, Status: http.StatusServiceUnavailable, Body: "<Error><Code>SlowDown</Code></Error>"}
+// StartS3 starts a server on the loopback interface. It ends with the test.
+func StartS3(t testing.TB) *S3 {
+	s := &S3{objects: map[string]object{}, requests: map[string]int{}, parts: map[string][]byte{}, PageKeys: 1000}
+	s.Faults = &Unfriendly{Next: s, Status: http.StatusServiceUnavailable, Body: "<Error><Code>SlowDown</Code></Error>"}
 	server := httptest.NewServer(s.Faults)
 	t.Cleanup(server.Close)
 	s.Store = "s3://builds/farm?region=here&endpoint=" + server.URL
@@ -65,7 +62,7 @@ func New(t testing.TB) *Server {
 
 // Requests returns the requests since the last call, by kind such as "PUT blobs" or "GET list", and their sum.
 // Those that Faults has refused are left out, and those that OneWrite has refused are "PUT again".
-func (s *Server) Requests() (kinds map[string]int, sum int) {
+func (s *S3) Requests() (kinds map[string]int, sum int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kinds, s.requests = s.requests, map[string]int{}
@@ -76,7 +73,7 @@ func (s *Server) Requests() (kinds map[string]int, sum int) {
 }
 
 // Age makes all objects older.
-func (s *Server) Age(by time.Duration) {
+func (s *S3) Age(by time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, o := range s.objects {
@@ -85,7 +82,7 @@ func (s *Server) Age(by time.Duration) {
 }
 
 // Has reports whether the bucket has a blob.
-func (s *Server) Has(hash string) bool {
+func (s *S3) Has(hash string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.objects["farm/blobs/"+hash]
@@ -93,14 +90,14 @@ func (s *Server) Has(hash string) bool {
 }
 
 // Remove takes a blob away.
-func (s *Server) Remove(hash string) {
+func (s *S3) Remove(hash string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.objects, "farm/blobs/"+hash)
 }
 
 // ServeHTTP implements http.Handler.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *S3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		w.WriteHeader(http.StatusBadRequest)
@@ -120,7 +117,7 @@ func refuse(w http.ResponseWriter, status int, code, more string) {
 }
 
 // answer serves a request, or returns the object that the request reads.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, body []byte) (read *object) {
+func (s *S3) answer(w http.ResponseWriter, r *http.Request, body []byte) (read *object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	bucket, name, _ := strings.Cut(strings.Trim(r.URL.Path, "/"), "/")
@@ -172,7 +169,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, body []byte) (re
 	return read
 }
 
-func (s *Server) list(w io.Writer, query url.Values) {
+func (s *S3) list(w io.Writer, query url.Values) {
 	left, last := s.PageKeys, query.Get("continuation-token")
 	if maximum, err := strconv.Atoi(query.Get("max-keys")); err == nil {
 		left = min(left, maximum)
