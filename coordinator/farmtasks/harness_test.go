@@ -2,9 +2,6 @@ package farmtasks
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +13,7 @@ import (
 
 	"gavel/api/seal"
 	"gavel/coordinator/consensus"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -26,31 +24,9 @@ import (
 // The real types implement the interfaces.
 var _ Proposer = (*consensus.Node)(nil)
 
-// signer is a party's Ed25519 key.
-type signer struct {
-	key  ed25519.PrivateKey
-	pkix []byte
-	id   ID
-}
-
-func newSigner(t testing.TB) *signer {
-	t.Helper()
-	public, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkix, err := x509.MarshalPKIXPublicKey(public)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &signer{key, pkix, build.AccountID(pkix)}
-}
-
-func (s *signer) Sign(msg []byte) ([]byte, error) { return ed25519.Sign(s.key, msg), nil }
-
 // member is a coordinator of the bench.
 type member struct {
-	*signer
+	fsmtest.Key
 	bench   *bench
 	index   int
 	seal    *seal.PrivateKey
@@ -65,17 +41,14 @@ type member struct {
 // one shared log in place of Raft, and direct calls in place of the network.
 type bench struct {
 	t       *testing.T
-	genesis *raftfsm.Genesis
+	driver  *fsmtest.Driver
 	members []*member
-	worker  []*signer
-	asker   *signer
-	admin   *signer
+	worker  []fsmtest.Key
+	asker   fsmtest.Key
 	store   fakeStore
 	nonce   ID // what openings are lodged with instead of their own, if set
 
 	mu      sync.Mutex
-	index   uint64
-	entries [][]byte
 	leader  int
 	counts  map[build.Type]int // commands proposed
 	refused []string
@@ -86,44 +59,37 @@ type bench struct {
 
 // newBench makes a cluster with a private pool of machines.
 func newBench(t *testing.T, coordinators, machines int) *bench {
-	b := &bench{t: t, counts: map[build.Type]int{}, silent: map[int]bool{}, liars: map[int]bool{}, asker: newSigner(t), admin: newSigner(t)}
-	admin := b.admin
-	for range coordinators {
-		key, err := seal.GenerateKey()
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.members = append(b.members, &member{signer: newSigner(t), bench: b, seal: key, dir: t.TempDir()})
+	b := &bench{t: t, counts: map[build.Type]int{}, silent: map[int]bool{}, liars: map[int]bool{}, asker: "asker"}
+	for i := range coordinators {
+		b.members = append(b.members, b.newMember(i))
 	}
-	slices.SortFunc(b.members, func(x, y *member) int { return wire.Compare32(x.id, y.id) })
-	g := &raftfsm.Genesis{
-		Name: "bench", Currency: "credits", Simulated: true, Params: build.DefaultParams(), AdminKey: admin.pkix, ClusterKey: newSigner(t).pkix,
-		Pools:     []build.Pool{{Name: "pool", Lane: build.LaneHouse, Domain: build.DomainMachine}},
-		Founders:  []raftfsm.Founder{{Key: b.asker.pkix, Name: "asker", Role: escrow.Requester}},
-		Operators: []build.Admit{{Operator: "house"}},
-	}
+	slices.SortFunc(b.members, func(x, y *member) int { return wire.Compare32(x.ID(), y.ID()) })
+	g := fsmtest.NewGenesis(build.Pool{Name: "pool", Lane: build.LaneHouse, Domain: build.DomainMachine})
+	g.Rules = 0 // the first rules
+	g.Operators = []build.Admit{{Operator: "house"}}
+	fsmtest.AddFounders(g, escrow.Requester, b.asker)
 	for i, m := range b.members {
 		m.index = i
-		public := m.seal.Public()
-		g.Coordinators = append(g.Coordinators, build.Coordinator{ID: m.id, Name: fmt.Sprint("c", i+1), Operator: "house", Key: m.pkix, SealKey: public[:]})
+		fsmtest.AddCoordinator(g, m.Key, fmt.Sprint("c", i+1), "house", m.seal.Public())
 	}
 	for i := range machines {
-		b.worker = append(b.worker, newSigner(t))
-		g.Operators[0].Members = append(g.Operators[0].Members, build.Member{Account: build.AccountID(b.worker[i].pkix), Machine: fmt.Sprint("m", i)})
-		g.Operators[0].SortMembers()
+		b.worker = append(b.worker, fsmtest.Key(fmt.Sprint("w", i)))
+		fsmtest.Admit(g, b.worker[i].ID(), "house", fmt.Sprint("m", i))
 	}
-	if err := g.Sign(admin.Sign); err != nil {
-		t.Fatal(err)
-	}
-	b.genesis = g
-	for _, m := range b.members {
-		fsm, err := raftfsm.New(g)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.fsm = fsm
+	b.driver = fsmtest.Start(t, g)
+	b.members[0].fsm = b.driver.FSM
+	for _, m := range b.members[1:] {
+		m.fsm = b.driver.AddReplica()
 	}
 	return b
+}
+
+// newMember makes the keys and the directory of a coordinator.
+func (b *bench) newMember(index int) *member {
+	b.t.Helper()
+	key, err := seal.GenerateKey()
+	b.check(err)
+	return &member{Key: fsmtest.Key(fmt.Sprint("coordinator-", index)), bench: b, index: index, seal: key, dir: b.t.TempDir()}
 }
 
 // start begins a member's duties, as after a start of its process.
@@ -131,7 +97,7 @@ func (m *member) start() {
 	m.bench.t.Helper()
 	var err error
 	m.duties, err = New(Config{
-		Genesis: m.bench.genesis, Self: m.id, Dir: m.dir, SealKey: m.seal, Source: NewSource(m.fsm, m.id),
+		Genesis: m.bench.driver.Genesis, Self: m.ID(), Dir: m.dir, SealKey: m.seal, Source: NewSource(m.fsm, m.ID()),
 		Propose: m, Peers: m, Sign: m, Store: &m.bench.store, Archive: m.archive, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -158,28 +124,19 @@ func (b *bench) start() (stop func()) {
 	}
 }
 
-// Propose applies to every state machine, as a log that is never behind.
+// Propose applies to every state machine, as a log that is never behind. It counts the commands and the refusals.
 func (m *member) Propose(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
-	return m.bench.apply(commands)
-}
-
-func (b *bench) apply(commands []build.Command) ([]build.Outcome, uint64, error) {
+	b := m.bench
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.index++
-	data := wire.Encode(&build.Batch{Commands: commands})
-	b.entries = append(b.entries, data)
-	var out []build.Outcome
-	for _, m := range b.members {
-		out = m.fsm.Apply(b.index, data)
-	}
+	out, index, err := b.driver.Propose(ctx, commands)
 	for i := range commands {
 		b.counts[commands[i].Type]++
 		if out[i].Code != build.Done {
 			b.refused = append(b.refused, fmt.Sprintf("%v: %s", commands[i].Type, out[i].Detail))
 		}
 	}
-	return out, b.index, nil
+	return out, index, err
 }
 
 func (m *member) Leads() bool {
@@ -192,7 +149,7 @@ func (m *member) peer(to ID) (*member, error) {
 	m.bench.mu.Lock()
 	defer m.bench.mu.Unlock()
 	for _, p := range m.bench.members {
-		if p.id == to {
+		if p.ID() == to {
 			if m.bench.silent[p.index] || m.bench.silent[m.index] || p.duties == nil {
 				return nil, errors.New("unreachable")
 			}
@@ -213,7 +170,7 @@ func (m *member) Partial(_ context.Context, to ID, d raftfsm.Demand, p beacon.Pa
 	if forge != nil {
 		p = forge(m.index, p)
 	}
-	return peer.duties.TakePartial(m.id, d, p)
+	return peer.duties.TakePartial(m.ID(), d, p)
 }
 
 func (m *member) Vouch(ctx context.Context, to ID, kind build.Type, buildID, assignment ID) ([]byte, error) {
@@ -255,28 +212,6 @@ func (s *fakeStore) put(assignment ID) {
 		s.held = map[ID]bool{}
 	}
 	s.held[assignment] = true
-}
-
-// send proposes a signed command and fails the test if it is refused.
-func (b *bench) send(from *signer, t build.Type, payload wire.Record) build.Outcome {
-	b.t.Helper()
-	c := build.Command{Version: build.Version, Type: t, Sender: from.id, Payload: wire.Encode(payload), ValidUntilMillis: 60_000}
-	b.read(func(s *raftfsm.State) { c.ValidUntilMillis += s.Now() })
-	if _, err := rand.Read(c.Request[:]); err != nil {
-		b.t.Fatal(err)
-	}
-	c.Signature, _ = from.Sign(c.SigningBytes(b.genesis.Digest()))
-	out, _, _ := b.apply([]build.Command{c})
-	if out[0].Code != build.Done {
-		b.t.Fatalf("%v: %s", t, out[0].Detail)
-	}
-	return out[0]
-}
-
-func (b *bench) tick(millis int64) {
-	if _, _, err := b.apply([]build.Command{{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{ElapsedMillis: millis})}}); err != nil {
-		b.t.Fatal(err)
-	}
 }
 
 func (b *bench) read(fn func(s *raftfsm.State)) { b.members[0].fsm.Read(fn) }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gavel/api/seal"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -21,15 +22,15 @@ import (
 // register brings the bench's machines into the pool.
 func (b *bench) register() {
 	for i, w := range b.worker {
-		b.send(w, build.TypeRegister, &build.Register{
-			Key: w.pkix, Name: fmt.Sprint("w", i), Pool: "pool", Operator: "house", Machine: fmt.Sprint("m", i),
+		b.driver.Do(w, build.TypeRegister, &build.Register{
+			Key: w.PublicPKIX(), Name: fmt.Sprint("w", i), Pool: "pool", Operator: "house", Machine: fmt.Sprint("m", i),
 			Class: "linux", Platforms: []string{"host"}, Slots: 1,
 		})
 	}
 }
 
 func (b *bench) submit(validators uint32) ID {
-	return b.send(b.asker, build.TypeSubmit, &build.Submit{Terms: build.Terms{
+	return b.driver.Do(b.asker, build.TypeSubmit, &build.Submit{Terms: build.Terms{
 		Pool: "pool", ActionDigest: ID{1}, Platform: "host", TimeoutMillis: 60_000, Validators: validators,
 		SamplePPM: 1_000_000, DeadlineMillis: 3_600_000,
 	}}).Subject
@@ -45,12 +46,12 @@ func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator)
 		if !a.Active() {
 			continue
 		}
-		w := b.worker[slices.IndexFunc(b.worker, func(s *signer) bool { return s.id == a.Worker })]
+		w := b.worker[slices.IndexFunc(b.worker, func(s fsmtest.Key) bool { return s.ID() == a.Worker })]
 		assignment := a.Lease(id)
-		b.send(w, build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
+		b.driver.Do(w, build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 		manifest := build.Manifest{Status: build.StatusExited}
 		o := build.Opening{Summary: manifest.Summarise(), Nonce: assignment}
-		commitment := o.Commitment(b.genesis.Digest(), w.id, id)
+		commitment := o.Commitment(b.driver.Genesis.Digest(), w.ID(), id)
 		if b.nonce != (ID{}) {
 			o.Nonce = b.nonce
 		}
@@ -59,11 +60,11 @@ func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator)
 		if lodge != nil {
 			to = lodge(a, slices.Clone(to))
 		}
-		lodged, err := seal.Lodgement(to, b.genesis.Digest(), id, assignment, commitment, &o)
+		lodged, err := seal.Lodgement(to, b.driver.Genesis.Digest(), id, assignment, commitment, &o)
 		if err != nil {
 			b.t.Fatal(err)
 		}
-		b.send(w, build.TypeCommit, &build.Commit{Build: id, Lease: assignment, Commitment: commitment, Lodged: lodged})
+		b.driver.Do(w, build.TypeCommit, &build.Commit{Build: id, Lease: assignment, Commitment: commitment, Lodged: lodged})
 	}
 }
 
@@ -107,7 +108,7 @@ func TestHouseBuildToTheEnd(t *testing.T) {
 		}
 		b.mu.Lock()
 		var last build.Batch
-		if err := wire.Decode(b.entries[len(b.entries)-1], &last); err != nil || len(last.Commands) != 3 {
+		if err := wire.Decode(b.driver.Entries()[len(b.driver.Entries())-1], &last); err != nil || len(last.Commands) != 3 {
 			t.Errorf("the verdict's entry has %d commands, want all 3 openings: %v", len(last.Commands), err)
 		}
 		b.mu.Unlock()
@@ -341,7 +342,7 @@ func TestVouchesOnlyWhatTheStateShows(t *testing.T) {
 		if d.TakePartial(ID{9}, raftfsm.Demand{}, beacon.Partial{Index: 1}) == nil {
 			t.Error("took a stranger's partial")
 		}
-		if d.TakePartial(b.members[1].id, raftfsm.Demand{}, beacon.Partial{Index: 3}) == nil {
+		if d.TakePartial(b.members[1].ID(), raftfsm.Demand{}, beacon.Partial{Index: 3}) == nil {
 			t.Error("took a partial in another's name")
 		}
 	})

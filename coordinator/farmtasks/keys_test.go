@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"gavel/api/seal"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -120,7 +121,7 @@ func TestShareSurvivesRestart(t *testing.T) {
 func TestDealingIsTakenUpAgain(t *testing.T) {
 	b := newBench(t, 3, 0)
 	m := b.members[2]
-	dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.genesis.Digest(), Members: 3}, 3)
+	dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.driver.Genesis.Digest(), Members: 3}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +173,7 @@ func TestBadDealIsComplainedOf(t *testing.T) {
 	for _, justifies := range []bool{true, false} {
 		t.Run(fmt.Sprint("justifies=", justifies), func(t *testing.T) {
 			b := newBench(t, 3, 0)
-			dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.genesis.Digest(), Members: 3}, 3)
+			dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.driver.Genesis.Digest(), Members: 3}, 3)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -182,7 +183,7 @@ func TestBadDealIsComplainedOf(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b.send(b.members[2].signer, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
+			b.driver.Do(b.members[2].Key, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
 			if justifies {
 				if err := writeSecret(filepath.Join(b.members[2].dir, "beacon-dealing.pem"), dealing.Bytes()); err != nil {
 					t.Fatal(err)
@@ -196,7 +197,7 @@ func TestBadDealIsComplainedOf(t *testing.T) {
 					if b.ready() {
 						t.Fatal("the key did not wait for the justification")
 					}
-					b.tick(60_000)
+					b.driver.Tick(60_000)
 					pass(time.Second)
 					want = 2
 				}
@@ -218,7 +219,7 @@ func TestNewRefusesForeignKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(Config{Genesis: b.genesis, Self: m.id, SealKey: other}); err == nil {
+	if _, err := New(Config{Genesis: b.driver.Genesis, Self: m.ID(), SealKey: other}); err == nil {
 		t.Error("accepted another sealing key than that of the genesis")
 	}
 }
@@ -226,7 +227,7 @@ func TestNewRefusesForeignKeys(t *testing.T) {
 // handOver begins a handover, signed by the bench's admin.
 func (b *bench) handOver() {
 	b.t.Helper()
-	b.send(b.admin, build.TypeHandover, &build.Handover{Reason: "yearly"})
+	b.driver.Do(fsmtest.Admin, build.TypeHandover, &build.Handover{Reason: "yearly"})
 }
 
 // A handover makes a new key beside the old one. Once it is in use every member has
@@ -288,7 +289,7 @@ func TestPolynomialOfAHandoverGoesWhenItsKeyIsInUse(t *testing.T) {
 		path := filepath.Join(m.dir, "beacon-dealing-next.pem")
 		for round, stays := range map[uint64]bool{1: false, 2: true} { // round 2 may begin at any moment
 			m.stop()
-			dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.genesis.Digest(), Round: round, Members: 3}, 2)
+			dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.driver.Genesis.Digest(), Round: round, Members: 3}, 2)
 			if err == nil {
 				err = writeSecret(path, dealing.Bytes())
 			}
@@ -313,9 +314,9 @@ func TestHandoverWithoutAMember(t *testing.T) {
 		b.members[2].stop()
 		b.handOver()
 		pass(time.Second)
-		b.tick(30_000)
+		b.driver.Tick(30_000)
 		pass(time.Second)
-		b.tick(30_000)
+		b.driver.Tick(30_000)
 		pass(5 * time.Second)
 		b.read(func(s *raftfsm.State) {
 			if len(s.FormerKeys()) != 1 || len(s.Keys().Qualified) != 2 {
@@ -338,7 +339,7 @@ func TestRevokedMemberDoesNotVouch(t *testing.T) {
 		defer b.start()()
 		pass(time.Second)
 		m := b.members[1]
-		b.send(b.admin, build.TypeRevoke, &build.Revoke{Account: m.id, Key: m.id})
+		b.driver.Do(fsmtest.Admin, build.TypeRevoke, &build.Revoke{Account: m.ID(), Key: m.ID()})
 		pass(time.Second)
 		d := b.members[0].duties
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -101,7 +101,7 @@ func (p *fakeProposer) count() int {
 func alone(t *testing.T, source Source, proposer Proposer) (*Duties, *bench) {
 	b := newBench(t, 3, 0)
 	m := b.members[0]
-	d, err := New(Config{Genesis: b.genesis, Self: m.id, Dir: m.dir, SealKey: m.seal, Source: source, Propose: proposer, Peers: m, Sign: m, Store: &b.store})
+	d, err := New(Config{Genesis: b.driver.Genesis, Self: m.ID(), Dir: m.dir, SealKey: m.seal, Source: source, Propose: proposer, Peers: m, Sign: m, Store: &b.store})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,10 +137,10 @@ func TestAuctioneerActs(t *testing.T) {
 		if err := wire.Decode(c.Payload, &got); err != nil || got != act {
 			t.Errorf("payload %+v, %v", got, err)
 		}
-		if c.Type != build.TypeAuctioneer || c.Sender != b.members[0].id || c.ValidUntilMillis != 5000+validForMillis || c.Request == [16]byte{} {
+		if c.Type != build.TypeAuctioneer || c.Sender != b.members[0].ID() || c.ValidUntilMillis != 5000+validForMillis || c.Request == [16]byte{} {
 			t.Errorf("command %+v", c)
 		}
-		if err := wire.VerifySignature(b.members[0].pkix, c.SigningBytes(b.genesis.Digest()), c.Signature); err != nil {
+		if err := wire.VerifySignature(b.members[0].PublicPKIX(), c.SigningBytes(b.driver.Genesis.Digest()), c.Signature); err != nil {
 			t.Error(err)
 		}
 		proposer.mu.Lock()

@@ -1,14 +1,13 @@
 package farmtasks
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"gavel/api/seal"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -26,22 +25,18 @@ func (b *bench) check(err error) {
 // join starts a new coordinator from a snapshot, and lets it become a member.
 func (b *bench) join() *member {
 	b.t.Helper()
-	key, err := seal.GenerateKey()
-	b.check(err)
-	m := &member{signer: newSigner(b.t), bench: b, index: len(b.members), seal: key, dir: b.t.TempDir()}
-	m.fsm, err = raftfsm.New(b.genesis)
-	b.check(err)
-	_, snapshot := b.members[0].fsm.Snapshot()
-	b.check(m.fsm.Restore(bytes.NewReader(snapshot)))
+	m := b.newMember(len(b.members))
+	m.fsm = b.driver.AddReplica()
 	m.start()
 	b.mu.Lock()
 	b.members = append(b.members, m)
 	b.mu.Unlock()
-	once, public := newSigner(b.t), key.Public()
-	p := build.InvitationProof{Invitation: build.JoinInvitation{Cluster: b.genesis.Digest(), Key: once.pkix, Role: escrow.Coordinator, ExpiresWallMillis: 1000}}
-	p.Invitation.Signature, _ = b.admin.Sign(p.Invitation.SigningBytes())
-	p.Acceptance, _ = once.Sign(p.Invitation.AcceptanceBytes(m.id))
-	b.send(m.signer, build.TypeJoin, &build.Join{Key: m.pkix, SealKey: public[:], Name: fmt.Sprint("c", m.index+1), Invitation: p})
+	once := fsmtest.Key(fmt.Sprint("invitation-", m.index))
+	public := m.seal.Public()
+	p := build.InvitationProof{Invitation: build.JoinInvitation{Cluster: b.driver.Genesis.Digest(), Key: once.PublicPKIX(), Role: escrow.Coordinator, ExpiresWallMillis: 1000}}
+	p.Invitation.Signature, _ = fsmtest.Admin.Sign(p.Invitation.SigningBytes())
+	p.Acceptance, _ = once.Sign(p.Invitation.AcceptanceBytes(m.ID()))
+	b.driver.Do(m.Key, build.TypeJoin, &build.Join{Key: m.PublicPKIX(), SealKey: public[:], Name: fmt.Sprint("c", m.index+1), Invitation: p})
 	b.check(m.duties.Announce(context.Background(), build.Addresses{API: "host:7300"}))
 	pass(5 * time.Second)
 	return m
@@ -56,8 +51,8 @@ func TestBuildsOutlastTheirRosters(t *testing.T) {
 		defer b.start()()
 		pass(time.Second)
 		founder := b.members[0]
-		known, _ := founder.Sign(build.RulesBytes(b.genesis.Digest(), build.RulesOperated))
-		b.send(b.admin, build.TypeRules, &build.SetRules{Rules: build.RulesOperated, Known: []build.Vouch{{Coordinator: founder.id, Signature: known}}})
+		known, _ := founder.Sign(build.RulesBytes(b.driver.Genesis.Digest(), build.RulesOperated))
+		b.driver.Do(fsmtest.Admin, build.TypeRules, &build.SetRules{Rules: build.RulesOperated, Known: []build.Vouch{{Coordinator: founder.ID(), Signature: known}}})
 		b.register()
 		var builds []ID
 		begin := func() {
@@ -74,9 +69,9 @@ func TestBuildsOutlastTheirRosters(t *testing.T) {
 		b.mu.Lock()
 		b.silent[lost.index] = true
 		b.mu.Unlock()
-		b.send(b.admin, build.TypeRemove, &build.Remove{Member: lost.id})
+		b.driver.Do(fsmtest.Admin, build.TypeRemove, &build.Remove{Member: lost.ID()})
 		begin()
-		b.send(b.admin, build.TypeRemove, &build.Remove{Member: founder.id})
+		b.driver.Do(fsmtest.Admin, build.TypeRemove, &build.Remove{Member: founder.ID()})
 		begin()
 		last := b.join()
 		begin()
@@ -108,11 +103,11 @@ func TestBuildsOutlastTheirRosters(t *testing.T) {
 // audit replays the log and checks the chain of rosters. It judges build i with the key of roster i
 // alone, and returns how many coordinators each build had.
 func (b *bench) audit(builds []ID) (sizes []int) {
-	replay, err := raftfsm.NewReplay(b.genesis)
+	replay, err := raftfsm.NewReplay(b.driver.Genesis)
 	b.check(err)
 	transcripts, certified := map[ID][]byte{}, map[ID]*raftfsm.CertifiedItem{}
 	var chain build.Rosters
-	for i, entry := range b.entries {
+	for i, entry := range b.driver.Entries() {
 		applied := replay.Apply(uint64(i+1), entry)
 		for _, of := range applied.Transcripts {
 			transcripts[of.Build] = of.Bytes
@@ -127,7 +122,7 @@ func (b *bench) audit(builds []ID) (sizes []int) {
 			}
 		}
 	}
-	g := b.genesis
+	g := b.driver.Genesis
 	b.check(chain.Check(g.Digest(), g.Coordinators))
 	for i, id := range builds {
 		key := chain[0].OldKey

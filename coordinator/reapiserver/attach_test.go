@@ -9,6 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/protocol/sideoutputs"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -16,8 +17,8 @@ import (
 func TestAResultComesOnceWithItsView(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	put := func(k key, raw []byte) cas.Digest {
-		check(t, r.Farm.Blobs.View(k.id()).Put(t.Context(), cas.Of(raw), bytes.NewReader(raw)))
+	put := func(k fsmtest.Key, raw []byte) cas.Digest {
+		check(t, r.Farm.Blobs.View(k.ID()).Put(t.Context(), cas.Of(raw), bytes.NewReader(raw)))
 		return cas.Of(raw)
 	}
 	file := func(path string, d cas.Digest) build.Output {
@@ -30,8 +31,8 @@ func TestAResultComesOnceWithItsView(t *testing.T) {
 	stream := sideoutputs.Stream{Plain: sideoutputs.BlobOf(put(requester, []byte("plain"))), Sealed: sideoutputs.BlobOf(put(requester, sealed))}
 	x := wire.Encode(&sideoutputs.Annex{Runs: []sideoutputs.Run{{Stdout: stream}}})
 	foreign := build.Manifest{Status: build.StatusExited, Outputs: []build.Output{file("theirs", put(other, []byte("theirs")))}}
-	view := func(id string, of key, manifest []byte, delivered bool) *gavelv1.Build {
-		account, sum, beside := of.id(), put(requester, manifest).Sum(), put(requester, x).Sum()
+	view := func(id string, of fsmtest.Key, manifest []byte, delivered bool) *gavelv1.Build {
+		account, sum, beside := of.ID(), put(requester, manifest).Sum(), put(requester, x).Sum()
 		return &gavelv1.Build{
 			Id: []byte(id), Requester: account[:], Delivered: delivered,
 			Manifest: sum[:], ManifestBytes: uint64(len(manifest)), Annex: beside[:], AnnexBytes: uint64(len(x)),
@@ -39,7 +40,7 @@ func TestAResultComesOnceWithItsView(t *testing.T) {
 	}
 	early := view("b", requester, m.Bytes(), false)
 	early.EarlyManifest, early.EarlyManifestBytes = early.Manifest, early.ManifestBytes
-	a, whole := newAttacher(requester.id(), r.Farm.Blobs.View(requester.id())), [][]byte{m.Bytes(), x, sealed, small}
+	a, whole := newAttacher(requester.ID(), r.Farm.Blobs.View(requester.ID())), [][]byte{m.Bytes(), x, sealed, small}
 	for _, c := range []struct {
 		name     string
 		view     *gavelv1.Build
@@ -67,7 +68,7 @@ func TestAResultComesOnceWithItsView(t *testing.T) {
 
 func TestAStalledStreamHoldsFewResults(t *testing.T) {
 	t.Parallel()
-	account, manifest := requester.id(), (&build.Manifest{Status: build.StatusExited}).Bytes()
+	account, manifest := requester.ID(), (&build.Manifest{Status: build.StatusExited}).Bytes()
 	store, sum := newRig(t).Farm.Blobs.View(account), cas.Of(manifest).Sum()
 	check(t, store.Put(t.Context(), cas.Of(manifest), bytes.NewReader(manifest)))
 	a, holds, read := newAttacher(account, store), make(chan bool), make(chan struct{})

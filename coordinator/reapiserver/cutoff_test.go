@@ -28,9 +28,9 @@ func TestAnExecutionEndsWithItsTokenOrKey(t *testing.T) {
 			b.ctx = ctx
 			e, _ := b.begin("a")
 			if revoked == "token" {
-				r.do(admin, build.TypeRevokeOrder, &build.RevokeOrder{Order: token.Order()})
+				r.driver.Do(admin, build.TypeRevokeOrder, &build.RevokeOrder{Order: token.Order()})
 			} else {
-				r.do(admin, build.TypeRevoke, &build.Revoke{Account: account.id(), Key: account.id()})
+				r.driver.Do(admin, build.TypeRevoke, &build.Revoke{Account: account.ID(), Key: account.ID()})
 			}
 			for e.end == nil {
 				e.next()
@@ -50,6 +50,6 @@ func TestASilentWatchEndsWithItsKey(t *testing.T) {
 	watch := must(gavelv1.NewBuildsClient(r.with(other)).Watch(ctx))
 	check(t, watch.Send(&gavelv1.WatchRequest{Tag: 1, Build: built.ID[:]}))
 	must(watch.Recv())
-	r.do(admin, build.TypeRevoke, &build.Revoke{Account: other.id(), Key: other.id()})
+	r.driver.Do(admin, build.TypeRevoke, &build.Revoke{Account: other.ID(), Key: other.ID()})
 	r.wantCode("the watch", errorOf(watch.Recv()), codes.Unauthenticated)
 }

@@ -2,10 +2,6 @@ package reapiserver
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/hpke"
-	"crypto/rand"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net"
@@ -20,7 +16,6 @@ import (
 
 	"gavel/api"
 	"gavel/api/seal"
-	"gavel/cas"
 	"gavel/cas/blake3names"
 	"gavel/cas/disk"
 	"gavel/cas/server"
@@ -35,27 +30,13 @@ import (
 	"gavel/coordinator/service"
 	"gavel/internal/node/localuser"
 	"gavel/internal/reapi/frontend"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/internal/testkit/kvtest"
-	"gavel/raftfsm"
-	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/raftfsm/wire"
 )
 
-// key is an Ed25519 key that follows from a name.
-type key string
-
-func (k key) private() ed25519.PrivateKey {
-	seed := cas.Of([]byte(k)).Sum()
-	return ed25519.NewKeyFromSeed(seed[:])
-}
-
-func (k key) PublicPKIX() []byte              { return must(x509.MarshalPKIXPublicKey(k.private().Public())) }
-func (k key) Sign(msg []byte) ([]byte, error) { return ed25519.Sign(k.private(), msg), nil }
-func (k key) id() build.ID                    { return build.AccountID(k.PublicPKIX()) }
-
-const coordinator, admin, requester, other key = "coordinator", "admin", "requester", "other"
+const coordinator, admin, requester, other fsmtest.Key = "coordinator", fsmtest.Admin, "requester", "other"
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -75,13 +56,12 @@ func check(t *testing.T, err error) {
 type rig struct {
 	*testing.T
 	*Service
-	fsm      *raftfsm.FSM
+	driver   *fsmtest.Driver
 	book     string // the file
 	listener *bufconn.Listener
 
-	mu    sync.Mutex // guards what follows
-	index uint64
-	down  error // unless nil, the answer to the next proposal
+	mu   sync.Mutex // guards what follows
+	down error      // unless nil, the answer to the next proposal
 }
 
 func newRig(t *testing.T) *rig {
@@ -93,9 +73,9 @@ func newRig(t *testing.T) *rig {
 	}
 	db := kvtest.Open(t)
 	store, table := service.Store{Store: open("blobs"), Kept: open("kept")}, blake3names.New(db, filepath.Join(dir, "names"))
-	blobs := service.NewBlobs(store, visibility.NewAccounts(db), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.fsm)
+	blobs := service.NewBlobs(store, visibility.NewAccounts(db), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.driver.FSM)
 	farm := service.New(service.Config{
-		Name: "coordinator", Signer: coordinator, FSM: r.fsm, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
+		Name: "coordinator", Signer: coordinator, FSM: r.driver.FSM, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
 		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
 	})
 	r.Service = New(Config{
@@ -116,65 +96,32 @@ func newRig(t *testing.T) *rig {
 // found founds a farm of one coordinator and three workers.
 func (r *rig) found() {
 	secret := must(seal.GenerateKey())
-	public := secret.Public()
-	g := &raftfsm.Genesis{
-		Name: "test", Currency: "credits", Simulated: true, Rules: build.NewestRules, Params: build.DefaultParams(), Drop: 10_000 * escrow.One,
-		Pools:        []build.Pool{{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine}},
-		Coordinators: []build.Coordinator{{ID: coordinator.id(), Name: "coordinator", Operator: "c", Key: coordinator.PublicPKIX(), SealKey: public[:]}},
-		AdminKey:     admin.PublicPKIX(), ClusterKey: key("cluster").PublicPKIX(),
-		Founders: []raftfsm.Founder{{Key: requester.PublicPKIX(), Name: "requester", Role: escrow.Requester}, {Key: other.PublicPKIX(), Name: "other", Role: escrow.Requester}},
-	}
+	g := fsmtest.NewGenesis(build.Pool{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine})
+	g.Drop = 10_000 * escrow.One
+	fsmtest.AddCoordinator(g, coordinator, "coordinator", "c", secret.Public())
+	fsmtest.AddFounders(g, escrow.Requester, requester, other)
 	workers := []string{"w1", "w2", "w3"}
 	for _, w := range workers {
-		g.Founders = append(g.Founders, raftfsm.Founder{Key: key(w).PublicPKIX(), Name: w, Role: escrow.Worker})
-		g.Operators = append(g.Operators, build.Admit{Operator: w, Members: []build.Member{{Account: key(w).id(), Machine: w}}})
+		fsmtest.AddFounders(g, escrow.Worker, fsmtest.Key(w))
+		fsmtest.Admit(g, fsmtest.Key(w).ID(), w, w)
 	}
-	check(r.T, g.Sign(admin.Sign))
-	r.fsm = must(raftfsm.New(g))
-	tick := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{WallMillis: time.Now().UnixMilli()})}
-	_, _, _ = r.Propose(r.Context(), []build.Command{tick}) // tokens expire by its time
-	var ceremony beacon.Ceremony
-	r.fsm.Read(func(st *raftfsm.State) { ceremony = st.Ceremony() })
-	deal := must(must(beacon.NewDealing(rand.Reader, ceremony, 1)).Deal([]hpke.PublicKey{secret.HPKE().PublicKey()}))
-	r.do(coordinator, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
-	r.do(coordinator, build.TypeComplain, &build.Complain{})
+	r.driver = fsmtest.Start(r.T, g)
+	r.driver.ValidMillis = commandValidity.Milliseconds()
+	r.driver.Do(fsmtest.Nobody, build.TypeTick, &build.Tick{WallMillis: time.Now().UnixMilli()}) // tokens expire by its time
+	r.driver.GenerateKeys(coordinator, secret.HPKE())
 	for _, w := range workers {
-		r.do(key(w), build.TypeRegister, &build.Register{Key: key(w).PublicPKIX(), Name: w, Pool: "house", Operator: w, Machine: w, Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1})
+		r.driver.Do(fsmtest.Key(w), build.TypeRegister, &build.Register{Key: fsmtest.Key(w).PublicPKIX(), Name: w, Pool: "house", Operator: w, Machine: w, Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1})
 	}
-}
-
-// request returns the id of the next command of do.
-func (r *rig) request() (id [16]byte) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	copy(id[:], fmt.Sprint(r.index))
-	return id
-}
-
-// do applies a command, and returns its subject.
-func (r *rig) do(by key, kind build.Type, payload wire.Record) build.ID {
-	r.Helper()
-	m := build.Command{Version: build.Version, Type: kind, Sender: by.id(), Request: r.request(), Payload: wire.Encode(payload)}
-	r.fsm.Read(func(st *raftfsm.State) {
-		m.ValidUntilMillis = st.Now() + commandValidity.Milliseconds()
-		m.Signature = must(by.Sign(m.SigningBytes(st.Cluster())))
-	})
-	out, _, err := r.Propose(r.Context(), []build.Command{m})
-	if err != nil || out[0].Code != build.Done {
-		r.Fatalf("%s: %+v, %v", kind, out, err)
-	}
-	return out[0].Subject
 }
 
 // Propose implements service.Consensus.
-func (r *rig) Propose(_ context.Context, commands []build.Command) (_ []build.Outcome, _ uint64, err error) {
+func (r *rig) Propose(ctx context.Context, commands []build.Command) (_ []build.Outcome, _ uint64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err, r.down = r.down, nil; err != nil || len(commands) == 0 {
-		return nil, r.index, err
+		return nil, r.driver.Index(), err
 	}
-	r.index++
-	return r.fsm.Apply(r.index, wire.Encode(&build.Batch{Commands: commands})), r.index, nil
+	return r.driver.Propose(ctx, commands)
 }
 
 func (r *rig) ProposeHere(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
@@ -233,7 +180,7 @@ func (r *rig) keyless(ip string, uid int) grpc.ClientConnInterface {
 }
 
 // with returns the connection of a program of this machine that has a key.
-func (r *rig) with(k key) grpc.ClientConnInterface {
+func (r *rig) with(k fsmtest.Key) grpc.ClientConnInterface {
 	client := must(api.Dial(r.Context(), api.Options{Endpoints: []string{here + ":1"}, Signer: k, Dial: r.dialer(here, 0)}))
 	r.Cleanup(func() { client.Close() })
 	return client.CASConn()

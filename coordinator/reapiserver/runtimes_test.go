@@ -6,33 +6,34 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
 // startJob opens the account of a CI job for which requester pays.
-func (r *rig) startJob(k key, isolated bool) key {
-	rule := r.do(admin, build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitHub, Payer: requester.id(), LifeMillis: 60_000}})
-	start := &build.StartJob{Rule: rule, Isolated: isolated}
-	start.TokenUse = build.TokenUse{Key: k.PublicPKIX(), Token: k.id(), ExpiresWallMillis: time.Now().Add(time.Minute).UnixMilli()}
-	r.fsm.Read(func(st *raftfsm.State) {
-		start.Vouches = []build.Vouch{{Coordinator: coordinator.id(), Signature: must(coordinator.Sign(start.VouchBytes(st.Cluster())))}}
+func (r *rig) startJob(k fsmtest.Key, isolated bool) fsmtest.Key {
+	rule := r.driver.Do(admin, build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitHub, Payer: requester.ID(), LifeMillis: 60_000}})
+	start := &build.StartJob{Rule: rule.Subject, Isolated: isolated}
+	start.TokenUse = build.TokenUse{Key: k.PublicPKIX(), Token: k.ID(), ExpiresWallMillis: time.Now().Add(time.Minute).UnixMilli()}
+	r.driver.FSM.Read(func(st *raftfsm.State) {
+		start.Vouches = []build.Vouch{{Coordinator: coordinator.ID(), Signature: must(coordinator.Sign(start.VouchBytes(st.Cluster())))}}
 	})
-	r.do(coordinator, build.TypeStartJob, start)
+	r.driver.Do(coordinator, build.TypeStartJob, start)
 	return k
 }
 
 func TestRunTimesStayInTheirTeam(t *testing.T) {
 	r := newRig(t)
-	report := func(by key, micros int64) {
+	report := func(by fsmtest.Key, micros int64) {
 		t.Helper()
 		id := make([]byte, 16)
 		id[0] = byte(micros)
 		_, err := gavelv1.NewRunTimesClient(r.with(by)).Report(t.Context(), &gavelv1.RunTimeList{Times: []*gavelv1.RunTime{{Id: id, MeanMicros: micros}}})
 		check(t, err)
 	}
-	want := func(reader key, micros ...int64) {
+	want := func(reader fsmtest.Key, micros ...int64) {
 		t.Helper()
 		var got []int64
 		for _, one := range must(gavelv1.NewRunTimesClient(r.with(reader)).Recall(t.Context(), &gavelv1.RecallRunTimesRequest{})).Times {
@@ -49,11 +50,11 @@ func TestRunTimesStayInTheirTeam(t *testing.T) {
 	want(requester, 1)
 	want(other)
 
-	team := build.TeamMembers{Accounts: []build.ID{requester.id(), other.id()}}
+	team := build.TeamMembers{Accounts: []build.ID{requester.ID(), other.ID()}}
 	slices.SortFunc(team.Accounts, wire.Compare32)
-	r.do(admin, build.TypeTeam, &build.SetTeam{Name: "web", Members: team})
+	r.driver.Do(admin, build.TypeTeam, &build.SetTeam{Name: "web", Members: team})
 	report(other, 3)
 	want("second job", 3)
-	r.do(admin, build.TypeTeam, &build.SetTeam{Name: "web", Members: build.TeamMembers{Accounts: []build.ID{requester.id()}}})
+	r.driver.Do(admin, build.TypeTeam, &build.SetTeam{Name: "web", Members: build.TeamMembers{Accounts: []build.ID{requester.ID()}}})
 	want(other)
 }

@@ -107,7 +107,7 @@ func (b bazel) begin(name string) (*execution, *build.Build) {
 
 // builds returns the farm's builds, the newest first.
 func (r *rig) builds() (out []*build.Build) {
-	r.fsm.Read(func(st *raftfsm.State) {
+	r.driver.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Builds() {
 			out = append(out, b.Clone())
 		}
@@ -117,7 +117,7 @@ func (r *rig) builds() (out []*build.Build) {
 
 // await returns when something is true of the farm's builds.
 func (r *rig) await(is func([]*build.Build) bool) {
-	for changed := r.fsm.Changed(); !is(r.builds()); changed = r.fsm.Changed() {
+	for changed := r.driver.FSM.Changed(); !is(r.builds()); changed = r.driver.FSM.Changed() {
 		<-changed
 	}
 }
@@ -128,7 +128,7 @@ func TestAProgramOfThisMachineBuildsWithoutAKey(t *testing.T) {
 	r.down = consensus.ErrNoLeader // for a moment
 	b := r.bazel(here, owner)
 	e, built := b.begin("a")
-	if terms := built.Terms; built.Requester != requester.id() || terms.Pool != "house" || terms.Validators != localValidators || !terms.Provisional {
+	if terms := built.Terms; built.Requester != requester.ID() || terms.Pool != "house" || terms.Validators != localValidators || !terms.Provisional {
 		t.Errorf("the build is %+v", built)
 	}
 	check(t, errorOf(longrunningpb.NewOperationsClient(b.conn).CancelOperation(b.ctx, &longrunningpb.CancelOperationRequest{Name: e.name})))
@@ -163,7 +163,7 @@ func TestOnlyThisMachineIsToldOfTheKeylessAccount(t *testing.T) {
 	from := func(ip string) context.Context {
 		return peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip)}})
 	}
-	if account, ok := r.Keyless(from(here)); !ok || account != requester.id() {
+	if account, ok := r.Keyless(from(here)); !ok || account != requester.ID() {
 		t.Errorf("this machine is told of %x, %t", account, ok)
 	}
 	if account, ok := r.Keyless(from(elsewhere)); ok {
@@ -190,9 +190,9 @@ func TestAUserIsGivenOnlyBlobsOfTheAccount(t *testing.T) {
 	r := newRig(t)
 	ours := must(cas.FromProto(must(r.bazel(here, owner).upload("a"))))
 	theirs := must(cas.FromProto(must(bazel{r, t.Context(), r.with(other)}.upload("b"))))
-	user := r.Farm.Blobs.User(requester.id(), "here", uint32(ann))
+	user := r.Farm.Blobs.User(requester.ID(), "here", uint32(ann))
 	view, both := r.Farm.Blobs.View(user), []cas.Digest{ours, theirs}
-	check(t, userBlobs{cas.InProcess{Store: view}, r.Farm.Blobs, requester.id(), user}.Share(t.Context(), both))
+	check(t, userBlobs{cas.InProcess{Store: view}, r.Farm.Blobs, requester.ID(), user}.Share(t.Context(), both))
 	if gone := must(view.Missing(t.Context(), both)); !slices.Equal(gone, both[1:]) {
 		t.Errorf("the user lacks %v, want %v", gone, theirs)
 	}
@@ -214,10 +214,10 @@ func (r *rig) token() (bazel, tokens.Token) {
 		return must(tokens.Parse(tokens.Prefix + strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(append(order[:], secret...)))))
 	}
 	var id build.ID
-	request := r.request()
-	r.fsm.Read(func(st *raftfsm.State) { id = build.OrderID(st.Cluster(), other.id(), request) })
+	request := r.driver.NextRequest()
+	r.driver.FSM.Read(func(st *raftfsm.State) { id = build.OrderID(st.Cluster(), other.ID(), request) })
 	t := parse(id)
-	r.do(other, build.TypeOpenOrder, &build.OpenOrder{LifeMillis: time.Hour.Milliseconds(), Order: build.StandingOrder{
+	r.driver.Do(other, build.TypeOpenOrder, &build.OpenOrder{LifeMillis: time.Hour.Milliseconds(), Order: build.StandingOrder{
 		Pool: "house", Validators: 1, SamplePPM: draw.PPM, LogKey: t.LogKey().Public(), SecretHash: wire.NewHasher("token-secret").Fixed(id).Var(secret).Sum(),
 	}})
 	b := r.bazel(here, ann)
@@ -230,14 +230,14 @@ func TestATokenBuildsUnderItsOrderUntilItIsRevoked(t *testing.T) {
 	r := newRig(t)
 	b, token := r.token()
 	e, built := b.begin("a")
-	if built.Requester != other.id() || built.Terms.Validators != 1 || built.Terms.Provisional || built.Terms.LogKey != token.LogKey().Public() {
+	if built.Requester != other.ID() || built.Terms.Validators != 1 || built.Terms.Provisional || built.Terms.LogKey != token.LogKey().Public() {
 		t.Errorf("the build is %+v", built)
 	}
 	lookup := &repb.GetActionResultRequest{ActionDigest: must(b.upload("a"))}
 	r.wantCode("a lookup", errorOf(repb.NewActionCacheClient(b.conn).GetActionResult(b.ctx, lookup)), codes.NotFound)
 	check(t, errorOf(longrunningpb.NewOperationsClient(b.conn).CancelOperation(b.ctx, &longrunningpb.CancelOperationRequest{Name: e.name})))
 	r.await(func(all []*build.Build) bool { return all[0].Verdict == build.Cancelled })
-	r.do(other, build.TypeRevokeOrder, &build.RevokeOrder{Order: token.Order()})
+	r.driver.Do(other, build.TypeRevokeOrder, &build.RevokeOrder{Order: token.Order()})
 	r.wantCode("a revoked token", errorOf(b.upload("b")), codes.Unauthenticated)
 }
 
@@ -247,11 +247,11 @@ func TestAnswersFromBeforeTheStartAreConfirmedWithoutAClient(t *testing.T) {
 	b, token := r.token()
 	give := func(o receivedresults.Order, action *repb.Digest) {
 		g := &pipeline.Given{Client: must(cas.FromProto(action)), Action: cas.Empty, Manifest: &build.Manifest{Status: build.StatusExited}, Build: build.ID{1}}
-		check(t, r.Book.Of(o, r.fsm).Open(t.Context(), g))
+		check(t, r.Book.Of(o, r.driver.FSM).Open(t.Context(), g))
 	}
-	give(receivedresults.Order{Account: requester.id()}, must(r.bazel(here, ann).upload("a")))
-	give(receivedresults.Order{Account: other.id(), ID: token.Order(), LogKey: string(token.LogKey().Bytes())}, must(b.upload("b")))
-	give(receivedresults.Order{Account: admin.id(), ID: build.ID{'x'}}, cas.Empty.Proto()) // its token has ended
+	give(receivedresults.Order{Account: requester.ID()}, must(r.bazel(here, ann).upload("a")))
+	give(receivedresults.Order{Account: other.ID(), ID: token.Order(), LogKey: string(token.LogKey().Bytes())}, must(b.upload("b")))
+	give(receivedresults.Order{Account: admin.ID(), ID: build.ID{'x'}}, cas.Empty.Proto()) // its token has ended
 	check(t, r.Book.Close())
 	r.Book = must(receivedresults.Open(r.book, true))
 	var running sync.WaitGroup
@@ -263,7 +263,7 @@ func TestAnswersFromBeforeTheStartAreConfirmedWithoutAClient(t *testing.T) {
 	if all := r.builds(); all[0].Requester == all[1].Requester {
 		t.Error("one account has both builds")
 	}
-	for errorOf(r.Book.Fallen(ctx, admin.id(), 0)) != nil { // gavel confirm does not wait for the third for ever
+	for errorOf(r.Book.Fallen(ctx, admin.ID(), 0)) != nil { // gavel confirm does not wait for the third for ever
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -283,7 +283,7 @@ func TestOneStreamWatchesManyBuilds(t *testing.T) {
 	check(t, stream.Send(&gavelv1.WatchRequest{Tag: 0}))
 	check(t, stream.Send(&gavelv1.WatchRequest{Tag: 2, Build: first.ID[:]}))
 	must(stream.Recv()) // so the first watch has been stopped
-	r.do(requester, build.TypeCancel, &build.Cancel{Build: first.ID})
+	r.driver.Do(requester, build.TypeCancel, &build.Cancel{Build: first.ID})
 	for range 2 {
 		if m := must(stream.Recv()); m.Tag == 0 || m.Build.Verdict != build.Cancelled.String() {
 			t.Errorf("after the cancellation: %v", m)

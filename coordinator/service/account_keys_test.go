@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -24,9 +25,9 @@ func (p *party) account(f *farm) build.ID {
 }
 
 // rotation replaces an account's key, signed with the old key.
-func rotation(f *farm, p *party, fresh signer) *build.Rotate {
-	m := &build.Rotate{Account: p.account(f), OldKey: p.id(), NewKey: fresh.PublicPKIX(), Reason: "a new machine"}
-	m.Possession, _ = fresh.Sign(build.RotationBytes(p.Cluster(), m.Account, m.OldKey, fresh.id()))
+func rotation(f *farm, p *party, fresh fsmtest.Key) *build.Rotate {
+	m := &build.Rotate{Account: p.account(f), OldKey: p.ID(), NewKey: fresh.PublicPKIX(), Reason: "a new machine"}
+	m.Possession, _ = fresh.Sign(build.RotationBytes(p.Cluster(), m.Account, m.OldKey, fresh.ID()))
 	return m
 }
 
@@ -35,7 +36,7 @@ func TestRotatedKeySpeaksForItsAccount(t *testing.T) {
 	f, ctx := newFarm(t), t.Context()
 	first := f.requester.account(f)
 	id := f.submit(newProject(t, "x"), "house")
-	_, err := f.requester.Do(ctx, build.TypeRotate, rotation(f, f.requester, keyOf("second")))
+	_, err := f.requester.Do(ctx, build.TypeRotate, rotation(f, f.requester, fsmtest.Key("second")))
 	check(t, err)
 	if _, err := f.requester.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); status.Code(err) != codes.Unauthenticated {
 		t.Errorf("the old key still reads: %v", err)
@@ -55,13 +56,13 @@ func TestRotatedKeySpeaksForItsAccount(t *testing.T) {
 	for _, name := range []string{"", "requester"} {
 		h, err := f.stranger.Farm().Keys(ctx, &gavelv1.KeysRequest{Name: name})
 		check(t, err)
-		if len(h.Keys) != 1 || h.Keys[0].Name != "requester" || h.Keys[0].Role != "requester" || h.Keys[0].Revoked || !bytes.Equal(h.Keys[0].Key, keyOf("second").PublicPKIX()) ||
+		if len(h.Keys) != 1 || h.Keys[0].Name != "requester" || h.Keys[0].Role != "requester" || h.Keys[0].Revoked || !bytes.Equal(h.Keys[0].Key, fsmtest.Key("second").PublicPKIX()) ||
 			len(h.Keys[0].Events) != 1 || h.Keys[0].Events[0].By != "requester" || h.Keys[0].Events[0].Reason != "a new machine" {
 			t.Errorf("the history of %q is %v", name, h)
 		}
 	}
 	h, err := f.stranger.Farm().Keys(ctx, &gavelv1.KeysRequest{Name: "cluster"})
-	if err != nil || len(h.Keys) != 1 || len(h.Keys[0].Events) != 0 || !bytes.Equal(h.Keys[0].Key, keyOf("cluster").PublicPKIX()) {
+	if err != nil || len(h.Keys) != 1 || len(h.Keys[0].Events) != 0 || !bytes.Equal(h.Keys[0].Key, fsmtest.Key("cluster").PublicPKIX()) {
 		t.Errorf("the cluster's key: %v, %v", h, err)
 	}
 	if _, err := f.stranger.Farm().Keys(ctx, &gavelv1.KeysRequest{Name: "nobody"}); status.Code(err) != codes.NotFound {
@@ -83,7 +84,7 @@ func TestRevokedKey(t *testing.T) {
 	f, ctx := newFarm(t), t.Context()
 	admin := f.dial("admin")
 	w := f.workers[0]
-	if _, err := admin.Do(ctx, build.TypeRevoke, &build.Revoke{Account: w.account(f), Key: w.id(), Reason: "stolen"}); err != nil {
+	if _, err := admin.Do(ctx, build.TypeRevoke, &build.Revoke{Account: w.account(f), Key: w.ID(), Reason: "stolen"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.Do(ctx, build.TypeUpdate, &build.Update{Platforms: []string{"host"}}); err == nil || status.Code(unwrapAll(err)) != codes.Unauthenticated {
@@ -117,7 +118,7 @@ func TestAttestationsUnderOldKeys(t *testing.T) {
 	p := newProject(t, "x")
 	id := f.settle(p, "the binary")
 	for _, w := range f.workers {
-		_, err := w.Do(ctx, build.TypeRotate, rotation(f, w, keyOf("second "+string(w.PublicPKIX()))))
+		_, err := w.Do(ctx, build.TypeRotate, rotation(f, w, fsmtest.Key("second "+string(w.PublicPKIX()))))
 		check(t, err)
 	}
 	out, err := f.requester.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
@@ -157,7 +158,7 @@ func TestChallenge(t *testing.T) {
 	var transcript raftfsm.TranscriptOf
 	var certificate *raftfsm.CertifiedItem
 	var withdrawal *raftfsm.WithdrawalItem
-	f.fsm.Observe(func(a raftfsm.Applied) {
+	f.FSM.Observe(func(a raftfsm.Applied) {
 		if len(a.Transcripts) > 0 && transcript.Bytes == nil {
 			transcript = a.Transcripts[0]
 		}
@@ -219,7 +220,7 @@ func TestChallengeNeedsInputs(t *testing.T) {
 		ActionBytes: terms.ActionBytes, Platform: "host", TimeoutMillis: 1000, Validators: 1, Verdict: build.Agreed, Delivers: true,
 	}
 	m := f.certified(&claim)
-	command := f.command(f.stranger.signer, build.TypeChallenge, m)
+	command := f.Command(f.stranger.Key, build.TypeChallenge, m)
 	out, err := f.server.checkChallenge(context.Background(), &command)
 	if err != nil || out.Code != build.CodeRefused || !bytes.Contains([]byte(out.Detail), []byte("gavel rebuild")) {
 		t.Errorf("%v, %v", out, err)
@@ -232,11 +233,11 @@ func TestChallengeNeedsInputs(t *testing.T) {
 
 // certified is a challenge with a transcript that this farm's group signed.
 func (f *farm) certified(claim *build.Claim) *build.Challenge {
-	f.fsm.Read(func(s *raftfsm.State) { claim.GroupKey = s.Keys().Group.Key })
+	f.FSM.Read(func(s *raftfsm.State) { claim.GroupKey = s.Keys().Group.Key })
 	m := &build.Challenge{Claim: wire.Encode(claim)}
 	m.Certificate.Transcripts = []build.ID{m.Transcript()}
 	msg := beacon.Message(claim.Cluster, build.PurposeCertificate, build.CertificateSubject(m.Certificate.Transcripts), 0)
-	f.fsm.Read(func(s *raftfsm.State) {
+	f.FSM.Read(func(s *raftfsm.State) {
 		sig, err := s.Keys().Group.Combine(msg, []beacon.Partial{f.share.Sign(msg)})
 		check(f.t, err)
 		m.Certificate.Signature = sig

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -17,26 +18,26 @@ import (
 func TestAnAccountHasTheOperatorThatListsItNow(t *testing.T) {
 	f, _, seats := validating(t)
 	var worker build.Worker
-	f.fsm.Read(func(s *raftfsm.State) {
+	f.FSM.Read(func(s *raftfsm.State) {
 		w, _ := s.Worker(seats[0])
 		worker = *w
 	})
 	list := func(colleague string) {
-		admit := build.Admit{Operator: worker.Operator, Members: []build.Member{{Account: keyOf(colleague).id()}, {Account: worker.ID, Machine: worker.Machine}}}
+		admit := build.Admit{Operator: worker.Operator, Members: []build.Member{{Account: fsmtest.Key(colleague).ID()}, {Account: worker.ID, Machine: worker.Machine}}}
 		admit.SortMembers()
-		f.must(f.command(keyOf("admin"), build.TypeAdmit, &admit))
+		f.Do(fsmtest.Admin, build.TypeAdmit, &admit)
 	}
 	list("leaver")
 	for _, name := range []string{"leaver", "joiner"} {
-		f.must(f.command(keyOf(name), build.TypeOpen, &build.Open{Key: keyOf(name).PublicPKIX(), Name: name}))
+		f.Do(fsmtest.Key(name), build.TypeOpen, &build.Open{Key: fsmtest.Key(name).PublicPKIX(), Name: name})
 	}
 	list("joiner")
-	accounts, err := f.server.Accounts(As(t.Context(), keyOf("admin").id()), &gavelv1.AccountsRequest{})
+	accounts, err := f.server.Accounts(As(t.Context(), fsmtest.Admin.ID()), &gavelv1.AccountsRequest{})
 	check(t, err)
 	for name, operator := range map[string]string{"leaver": "", "joiner": worker.Operator} {
 		a := accounts.Accounts[slices.IndexFunc(accounts.Accounts, func(a *gavelv1.Account) bool { return a.Name == name })]
-		f.fsm.Read(func(s *raftfsm.State) {
-			if sees := seatVisibilityOf(s, keyOf(name).id()).watches(worker.ID); a.Operator != operator || sees != (operator != "") {
+		f.FSM.Read(func(s *raftfsm.State) {
+			if sees := seatVisibilityOf(s, fsmtest.Key(name).ID()).watches(worker.ID); a.Operator != operator || sees != (operator != "") {
 				t.Errorf("%s has the operator %q, and sees its seats: %v", name, a.Operator, sees)
 			}
 		})
@@ -45,12 +46,12 @@ func TestAnAccountHasTheOperatorThatListsItNow(t *testing.T) {
 
 func TestOnlyTheAdminReadsTheLists(t *testing.T) {
 	f := newFarm(t)
-	for _, key := range []signer{f.requester.signer, f.workers[0].signer, keyOf("coordinator")} {
-		if _, err := f.server.Accounts(As(t.Context(), key.id()), &gavelv1.AccountsRequest{Admissions: true}); status.Code(err) != codes.PermissionDenied {
+	for _, key := range []fsmtest.Key{f.requester.Key, f.workers[0].Key, fsmtest.Key("coordinator")} {
+		if _, err := f.server.Accounts(As(t.Context(), key.ID()), &gavelv1.AccountsRequest{Admissions: true}); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("the error is %v", err)
 		}
 	}
-	answer, err := f.server.Accounts(As(t.Context(), keyOf("admin").id()), &gavelv1.AccountsRequest{Admissions: true})
+	answer, err := f.server.Accounts(As(t.Context(), fsmtest.Admin.ID()), &gavelv1.AccountsRequest{Admissions: true})
 	check(t, err)
 	if len(answer.Admissions.GetOperators()) == 0 {
 		t.Errorf("the admin reads %v", answer.Admissions)
@@ -60,16 +61,16 @@ func TestOnlyTheAdminReadsTheLists(t *testing.T) {
 // Earlier releases of gavel account admit took workers off their operators' lists.
 func TestMembersSeeWhoIsNotAdmitted(t *testing.T) {
 	f := newFarm(t)
-	f.must(f.command(keyOf("eve"), build.TypeOpen, &build.Open{Key: keyOf("eve").PublicPKIX(), Name: "eve"}))
+	f.Do(fsmtest.Key("eve"), build.TypeOpen, &build.Open{Key: fsmtest.Key("eve").PublicPKIX(), Name: "eve"})
 	var operator string
-	f.fsm.Read(func(s *raftfsm.State) { operator = s.OperatorOf(f.workers[0].id()) })
-	f.must(f.command(keyOf("admin"), build.TypeAdmit, &build.Admit{Operator: operator}))
-	f.fsm.Read(func(s *raftfsm.State) {
-		u := showUnadmitted(s, f.requester.id())
+	f.FSM.Read(func(s *raftfsm.State) { operator = s.OperatorOf(f.workers[0].ID()) })
+	f.Do(fsmtest.Admin, build.TypeAdmit, &build.Admit{Operator: operator})
+	f.FSM.Read(func(s *raftfsm.State) {
+		u := showUnadmitted(s, f.requester.ID())
 		if !slices.Contains(slices.Concat(u.Strangers, u.Customers), "eve") || len(u.Workers) == 0 || u.Workers[0].Name != workerName(0) {
 			t.Errorf("a member sees %v", u)
 		}
-		if u := showUnadmitted(s, keyOf("eve").id()); u != nil {
+		if u := showUnadmitted(s, fsmtest.Key("eve").ID()); u != nil {
 			t.Errorf("eve sees %v", u)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm/build"
 )
 
@@ -21,10 +22,10 @@ func TestOpenStreamsEndWithTheCallersAccess(t *testing.T) {
 	}{
 		"dropped": {func(f *farm, _ *party) { f.listUsers() }, codes.PermissionDenied},
 		"revoked": {func(f *farm, p *party) {
-			f.asAdmin(build.TypeRevoke, &build.Revoke{Account: p.id(), Key: p.id()})
+			f.asAdmin(build.TypeRevoke, &build.Revoke{Account: p.ID(), Key: p.ID()})
 		}, codes.Unauthenticated},
 		"replaced": {func(f *farm, p *party) {
-			f.apply(f.command(p.signer, build.TypeRotate, rotation(f, p, keyOf("second"))))
+			f.Apply(f.Command(p.Key, build.TypeRotate, rotation(f, p, fsmtest.Key("second"))))
 		}, codes.Unauthenticated},
 	} {
 		t.Run(name, func(t *testing.T) {

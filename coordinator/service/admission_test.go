@@ -19,6 +19,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/proof/monthstate"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -35,7 +36,7 @@ func newPrivateFarm(t *testing.T) *farm {
 func (f *farm) listUsers(names ...string) {
 	m := &build.Admit{Operator: "acme"}
 	for _, name := range names {
-		m.Members = append(m.Members, build.Member{Account: keyOf(name).id()})
+		m.Members = append(m.Members, build.Member{Account: fsmtest.Key(name).ID()})
 	}
 	m.SortMembers()
 	f.asAdmin(build.TypeAdmit, m)
@@ -108,8 +109,8 @@ func TestAdminCannotNameAStrangerInATeamOrARule(t *testing.T) {
 	f := newPrivateFarm(t)
 	admin, squatter := f.dial("admin"), f.newcomer("second")
 	commands := map[build.Type]wire.Record{
-		build.TypeTeam:   &build.SetTeam{Name: "web", Members: build.TeamMembers{Accounts: []build.ID{squatter.id()}}},
-		build.TypeCIRule: &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: squatter.id(), LifeMillis: 60_000}},
+		build.TypeTeam:   &build.SetTeam{Name: "web", Members: build.TeamMembers{Accounts: []build.ID{squatter.ID()}}},
+		build.TypeCIRule: &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: squatter.ID(), LifeMillis: 60_000}},
 	}
 	for kind, payload := range commands {
 		_, err := admin.Do(t.Context(), kind, payload)
@@ -127,19 +128,19 @@ func TestAdminCannotNameAStrangerInATeamOrARule(t *testing.T) {
 func TestStrangersAddOnlyAFewAccountsAndReservations(t *testing.T) {
 	f := newPrivateFarm(t)
 	f.server.PublicLog = true
-	f.asAdmin(build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: f.requester.id(), LifeMillis: 60_000}})
-	before, proposed := f.index, map[build.Type]int{}
+	f.asAdmin(build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: f.requester.ID(), LifeMillis: 60_000}})
+	before, proposed := f.Index(), map[build.Type]int{}
 	for i := range 2 * maxStrangerCommands {
-		k, name := keyOf(fmt.Sprint("eve", i)), fmt.Sprint("eve", i)
-		open := f.command(k, build.TypeOpen, &build.Open{Key: k.PublicPKIX(), Name: name})
+		k, name := fsmtest.Key(fmt.Sprint("eve", i)), fmt.Sprint("eve", i)
+		open := f.Command(k, build.TypeOpen, &build.Open{Key: k.PublicPKIX(), Name: name})
 		for _, m := range []build.Command{
-			f.command(k, build.TypeOpen, &build.Open{Key: k.PublicPKIX(), Name: "requester"}),
+			f.Command(k, build.TypeOpen, &build.Open{Key: k.PublicPKIX(), Name: "requester"}),
 			open,
 			open,
-			f.command(k, build.TypeReserveToken, &build.TokenUse{Key: k.PublicPKIX(), Token: k.id(), ExpiresWallMillis: 60_000}),
-			f.command(k, build.TypeJoinWorker, &build.JoinWorker{Key: k.PublicPKIX(), Name: name, Machine: name}),
-			f.command(k, build.TypeStake, &build.Stake{Amount: 1}),
-			f.command(k, build.TypeRevoke, &build.Revoke{Account: k.id(), Key: k.id()}),
+			f.Command(k, build.TypeReserveToken, &build.TokenUse{Key: k.PublicPKIX(), Token: k.ID(), ExpiresWallMillis: 60_000}),
+			f.Command(k, build.TypeJoinWorker, &build.JoinWorker{Key: k.PublicPKIX(), Name: name, Machine: name}),
+			f.Command(k, build.TypeStake, &build.Stake{Amount: 1}),
+			f.Command(k, build.TypeRevoke, &build.Revoke{Account: k.ID(), Key: k.ID()}),
 		} {
 			_, index, err := f.server.checkAndPropose(t.Context(), &m)
 			check(t, err)
@@ -159,7 +160,7 @@ func TestStrangersAddOnlyAFewAccountsAndReservations(t *testing.T) {
 	if len(proposed) != 2 || proposed[build.TypeOpen] != maxWaitingAccounts || proposed[build.TypeReserveToken] != maxStrangerCommands-maxWaitingAccounts {
 		t.Errorf("these commands were proposed: %v", proposed)
 	}
-	if entries := f.index - before; entries != maxStrangerCommands+1 { // one empty entry in each term
+	if entries := f.Index() - before; entries != maxStrangerCommands+1 { // one empty entry in each term
 		t.Errorf("strangers caused %d entries, want %d", entries, maxStrangerCommands+1)
 	}
 
@@ -178,9 +179,9 @@ func TestLimitOnStrangersSparesOthersAndEnds(t *testing.T) {
 	now := time.Now()
 	taken := func(key, address string, tries int) (count int) {
 		ctx := peer.NewContext(context.Background(), &peer.Peer{Addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address))})
-		f.fsm.Read(func(st *raftfsm.State) {
+		f.FSM.Read(func(st *raftfsm.State) {
 			for range tries {
-				if n.count(st, keyOf(key).id(), sourceOf(ctx), now).Code == build.Done {
+				if n.count(st, fsmtest.Key(key).ID(), sourceOf(ctx), now).Code == build.Done {
 					count++
 				}
 			}
@@ -211,13 +212,13 @@ func TestExpiredTokenAddsNoEntry(t *testing.T) {
 	f := newPrivateFarm(t)
 	check(t, f.server.FollowLeader(t.Context()))
 	eve := f.dial("eve")
-	token, err := api.NewCredentials(eve.Cluster(), api.AudienceFarm, eve.signer).GetRequestMetadata(t.Context())
+	token, err := api.NewCredentials(eve.Cluster(), api.AudienceFarm, eve.Key).GetRequestMetadata(t.Context())
 	check(t, err)
-	call, before := metadata.NewIncomingContext(t.Context(), metadata.New(token)), f.index
+	call, before := metadata.NewIncomingContext(t.Context(), metadata.New(token)), f.Index()
 	f.server.now = func() time.Time { return time.Now().Add(24 * time.Hour) }
 	check(t, f.server.CatchUp(call))
-	if f.index != before {
-		t.Errorf("the call has added %d entries", f.index-before)
+	if f.Index() != before {
+		t.Errorf("the call has added %d entries", f.Index()-before)
 	}
 }
 
@@ -226,7 +227,7 @@ func TestRevokedKeyLearnsOnlyItsOwnHistoryWhileTheLogIsKeptInside(t *testing.T) 
 	f.listUsers("ann", "ben")
 	ann := f.newcomer("ann")
 	for _, p := range []*party{ann, f.newcomer("ben")} {
-		f.asAdmin(build.TypeRevoke, &build.Revoke{Account: p.id(), Key: p.id()})
+		f.asAdmin(build.TypeRevoke, &build.Revoke{Account: p.ID(), Key: p.ID()})
 	}
 	got, err := ann.Farm().Keys(t.Context(), &gavelv1.KeysRequest{})
 	if err != nil || len(got.Keys) != 1 || got.Keys[0].Name != "ann" {

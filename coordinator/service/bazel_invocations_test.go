@@ -31,17 +31,17 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 		_, err := own.Note(t.Context(), notes)
 		check(t, err)
 	}
-	got, err := f.server.TeamInvocations(As(t.Context(), f.requester.id()), "")
+	got, err := f.server.TeamInvocations(As(t.Context(), f.requester.ID()), "")
 	if err != nil || len(got) != 1 || f.server.Bazel.Load(t.Context(), got[0]) != nil || got[0].Built != 3 || proto.Size(got[0].Actions[0]) > 200 {
 		t.Errorf("the requester sees %v, %v", got, err)
 	}
-	if got, _ := f.server.TeamInvocations(As(t.Context(), f.workers[0].id()), ""); len(got) > 0 {
+	if got, _ := f.server.TeamInvocations(As(t.Context(), f.workers[0].ID()), ""); len(got) > 0 {
 		t.Errorf("another account sees %v", got)
 	}
 	if _, err := gavelv1.NewInvocationsClient(f.dial("nobody").CASConn()).Note(t.Context(), notes); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a key without an account: %v", err)
 	}
-	if _, err := own.Pass(t.Context(), &gavelv1.PassedNotes{Account: idBytes(f.workers[0].id()), Notes: notes}); err == nil {
+	if _, err := own.Pass(t.Context(), &gavelv1.PassedNotes{Account: idBytes(f.workers[0].ID()), Notes: notes}); err == nil {
 		t.Error("a requester passed notes on for another account")
 	}
 }
@@ -67,8 +67,8 @@ func TestBranchesAreStoredOnlyUnderTheirRule(t *testing.T) {
 	for rules, want := range map[build.Rules]string{build.RulesTolerant: "", build.NewestRules: "main"} {
 		f, notes := newFarmUnder(t, rules), builtNotes(1, "run", 1)
 		notes.Notes = append(notes.Notes, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BRANCH, Invocation: "run", Detail: "main"})
-		check(t, f.server.TakeNotes(t.Context(), f.requester.id(), notes))
-		if got, err := f.server.TeamInvocations(As(t.Context(), f.requester.id()), ""); err != nil || len(got) != 1 || got[0].Branch != want {
+		check(t, f.server.TakeNotes(t.Context(), f.requester.ID(), notes))
+		if got, err := f.server.TeamInvocations(As(t.Context(), f.requester.ID()), ""); err != nil || len(got) != 1 || got[0].Branch != want {
 			t.Errorf("rules %d: %v, %v; want the branch %q", rules, got, err, want)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"gavel/cas/visibility"
 	"gavel/coordinator/storage"
 	"gavel/internal/protocol/sideoutputs"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -23,7 +24,7 @@ import (
 
 // charged reports whether a blob is charged to the requester.
 func (f *farm) charged(raw []byte) bool {
-	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), storage.ChargeOwn.ID(keyOf("requester").id()), cas.Of(raw))
+	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), storage.ChargeOwn.ID(fsmtest.Key("requester").ID()), cas.Of(raw))
 	check(f.t, err)
 	return ok
 }
@@ -31,7 +32,7 @@ func (f *farm) charged(raw []byte) bool {
 // limitRoom lets the store have room while *fits, and wants all blobs charged to the requester.
 func (f *farm) limitRoom(fits *atomic.Bool) {
 	f.server.Blobs.RoomFor = func(_ context.Context, payer visibility.Family, d cas.Digest, _ bool) error {
-		if payer != visibility.FamilyOf(keyOf("requester").id()) {
+		if payer != visibility.FamilyOf(fsmtest.Key("requester").ID()) {
 			f.t.Errorf("%v is charged to %x", d, payer)
 		}
 		if !fits.Load() {
@@ -43,8 +44,8 @@ func (f *farm) limitRoom(fits *atomic.Bool) {
 
 func TestAJobsBlobsAreChargedToItsPayer(t *testing.T) {
 	f, fits := newFarm(t), new(atomic.Bool)
-	rule := build.CIRule{Name: "app", System: build.GitLab, Payer: keyOf("requester").id(), LifeMillis: 60_000}
-	f.must(f.command(keyOf("admin"), build.TypeCIRule, &build.ChangeCIRule{Rule: rule}))
+	rule := build.CIRule{Name: "app", System: build.GitLab, Payer: fsmtest.Key("requester").ID(), LifeMillis: 60_000}
+	f.Do(fsmtest.Admin, build.TypeCIRule, &build.ChangeCIRule{Rule: rule})
 	f.limitRoom(fits)
 	job, blob := f.job("push", rule.ID(), false), []byte("a source")
 	if err := job.put(t.Context(), blob); err == nil || f.charged(blob) {
@@ -85,7 +86,7 @@ func TestNobodyDeliversInPlaceOfAWorkerThatFoundNoRoom(t *testing.T) {
 		if !f.charged(good.Bytes()) {
 			t.Error("a part of a delivery is charged to nobody")
 		}
-		f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().LeaseMillis}))
+		f.Tick(build.DefaultParams().LeaseMillis)
 		if err := deliver(1); refused && status.Code(err) != codes.ResourceExhausted || !refused && err != nil {
 			t.Errorf("the builder was refused: %v; the validator's delivery ends with %v", refused, err)
 		}
@@ -155,7 +156,7 @@ func TestABuilderCannotBlockDeliveryWithItsAnnex(t *testing.T) {
 		if err == nil || all[0].deliver(t.Context(), id) == nil {
 			t.Fatalf("%s: the builder was not refused", name)
 		}
-		f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().LeaseMillis}))
+		f.Tick(build.DefaultParams().LeaseMillis)
 		if err := all[1].deliver(t.Context(), id); c.delivered && err != nil || !c.delivered && status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("%s: the validator's delivery ends with %v", name, err)
 		}
@@ -164,7 +165,7 @@ func TestABuilderCannotBlockDeliveryWithItsAnnex(t *testing.T) {
 
 func TestOnlyAConfirmedAnnexCountsAgainstItsRequester(t *testing.T) {
 	const large = 400 << 10
-	own := visibility.FamilyOf(keyOf("requester").id())
+	own := visibility.FamilyOf(fsmtest.Key("requester").ID())
 	for sizes, want := range map[[3]int]visibility.Family{{large, 100, 100}: storage.ChargeReports(own), {large, 100, large / 2}: own, {1000, 100, 100}: own} {
 		f, id, all := reported(t, sizes, nil)
 		stream, output := cas.Of(all[0].stream), cas.Of([]byte(reportedOutput))

@@ -19,6 +19,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/storage"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -66,24 +67,22 @@ func (f *farm) statements(id build.ID) (bundles []string) {
 func (f *farm) publisher() *logpublisher.Publisher {
 	f.t.Helper()
 	signerOf := func(name string) *keys.Signer {
-		s, err := signature.LoadED25519Signer(keyOf(name).key)
+		s, err := signature.LoadED25519Signer(fsmtest.Key(name).Private())
 		check(f.t, err)
-		return &keys.Signer{Signer: s, Public: keyOf(name).PublicPKIX(), ID: keyOf(name).id()}
+		return &keys.Signer{Signer: s, Public: fsmtest.Key(name).PublicPKIX(), ID: fsmtest.Key(name).ID()}
 	}
-	g := f.genesis()
+	g := f.Genesis
 	fsm, err := raftfsm.New(g)
 	check(f.t, err)
 	p, err := logpublisher.Open(logpublisher.Config{
-		Genesis: g, Self: keyOf("coordinator").id(), Dir: f.t.TempDir(), Cluster: []*keys.Signer{signerOf("cluster")}, Signer: signerOf("coordinator"),
+		Genesis: g, Self: fsmtest.Key("coordinator").ID(), Dir: f.t.TempDir(), Cluster: []*keys.Signer{signerOf("cluster")}, Signer: signerOf("coordinator"),
 		State: fsm, Blobs: f.server.Blobs, Log: slog.New(slog.DiscardHandler),
 	})
 	check(f.t, err)
 	fsm.Observe(p.Take)
-	f.mu.Lock()
-	for i, raw := range f.entries {
+	for i, raw := range f.Entries() {
 		fsm.Apply(uint64(i+1), raw)
 	}
-	f.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -229,11 +228,11 @@ func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
 
 // keyOfAttempt is its author's public key.
 func (f *farm) keyOfAttempt(id build.ID, attempt int) (public crypto.PublicKey) {
-	f.fsm.Read(func(s *raftfsm.State) {
+	f.FSM.Read(func(s *raftfsm.State) {
 		b, _ := s.Build(id)
 		for _, w := range f.workers {
-			if w.id() == b.Attempts[attempt].Worker {
-				public = w.key.Public()
+			if w.ID() == b.Attempts[attempt].Worker {
+				public = w.Private().Public()
 			}
 		}
 	})
@@ -262,8 +261,8 @@ func TestFailingStoreHidesNoStatement(t *testing.T) {
 	for name, raw := range map[string][]byte{"action": p.blobs[3], "manifest": good.Bytes()} {
 		config, was := f.server.Config, f.server.Blobs
 		store := Store{failingFor{f.store, cas.Of(raw)}, failingFor{f.kept, cas.Of(raw)}}
-		config.Blobs = NewBlobs(store, was.accounts, was.images, was.imageBlobs, f.fsm)
-		if got, err := New(config).Statements(As(t.Context(), f.requester.id()), id[:]); !cas.StoreFailed(err) {
+		config.Blobs = NewBlobs(store, was.accounts, was.images, was.imageBlobs, f.FSM)
+		if got, err := New(config).Statements(As(t.Context(), f.requester.ID()), id[:]); !cas.StoreFailed(err) {
 			t.Errorf("when the %s cannot be read: %d statements, %v", name, len(got), err)
 		}
 	}

@@ -22,7 +22,7 @@ func TestOnlyTheRequesterReadsWhyWorkersGaveUp(t *testing.T) {
 		holders, leases := f.assignments(id)
 		say := func(by *party, text string, want codes.Code) {
 			t.Helper()
-			_, err := f.server.GiveReason(As(ctx, by.id()), &gavelv1.GiveReasonRequest{Build: id[:], Lease: leases[0][:], Text: text})
+			_, err := f.server.GiveReason(As(ctx, by.ID()), &gavelv1.GiveReasonRequest{Build: id[:], Lease: leases[0][:], Text: text})
 			if (status.Code(err) == codes.OK) != (want == codes.OK) {
 				t.Fatalf("saying %q gives %v, want %v", text, err, want)
 			}
@@ -30,7 +30,7 @@ func TestOnlyTheRequesterReadsWhyWorkersGaveUp(t *testing.T) {
 		say(f.stranger, "forged", codes.PermissionDenied)
 		say(holders[0], text, codes.OK)
 		say(holders[0], "a second reason", codes.OK)
-		f.must(f.command(holders[0].signer, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: leases[0]}))
+		f.Do(holders[0].Key, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: leases[0]})
 		say(holders[0], "too late", codes.FailedPrecondition)
 	}
 	giveUp("no\nsandbox\x1b")

@@ -151,7 +151,7 @@ func testEnd(t *testing.T, f *farm, id build.ID, good *build.Manifest) {
 		}
 	}
 	var b *build.Build
-	f.fsm.Read(func(s *raftfsm.State) { b, _ = s.Build(id) })
+	f.FSM.Read(func(s *raftfsm.State) { b, _ = s.Build(id) })
 	archived := b.Clone()
 	archived.ID = build.ID{42}
 	f.mu.Lock()

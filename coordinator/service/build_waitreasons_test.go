@@ -30,8 +30,8 @@ func TestWaitsNameNoValidator(t *testing.T) {
 		t.Errorf("with a free validator: %q", got)
 	}
 	holders, _ = f.assignments(id)
-	f.fsm.Read(func(st *raftfsm.State) {
-		w, _ := st.Worker(holders[0].id())
+	f.FSM.Read(func(st *raftfsm.State) {
+		w, _ := st.Worker(holders[0].ID())
 		w.Engaged++
 	})
 	if got := reasons(f.requester); !strings.HasPrefix(got, "1 validator is busy") || strings.Contains(got, "worker-") {
@@ -45,10 +45,10 @@ func TestWaitsNameNoValidator(t *testing.T) {
 // Anybody may ask why another's build waits, so the counts leave out the seats that are hidden from the caller.
 func TestQueuedBuildCountsNoHiddenSeat(t *testing.T) {
 	f, id, _ := validating(t)
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.FSM.Read(func(st *raftfsm.State) {
 		running, _ := st.Build(id)
 		b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), AuctionNumber: 1, Terms: running.Terms}
-		for caller, busy := range map[build.ID]bool{f.stranger.id(): false, f.requester.id(): true} {
+		for caller, busy := range map[build.ID]bool{f.stranger.ID(): false, f.requester.ID(): true} {
 			if got := strings.Join(waitReasons(st, b, caller).Reasons, "; "); strings.Contains(got, "busy with other builds") != busy {
 				t.Errorf("%s reads %q", st.Name(caller), got)
 			}
@@ -58,7 +58,7 @@ func TestQueuedBuildCountsNoHiddenSeat(t *testing.T) {
 
 func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 	f := newFarm(t)
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.FSM.Read(func(st *raftfsm.State) {
 		workers := st.Workers()
 		slices.SortFunc(workers, func(a, b *build.Worker) int { return strings.Compare(a.Name, b.Name) })
 		workers[0].Engaged, workers[4].Absent = 1, true
@@ -98,7 +98,7 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 // A build waited for ten minutes under a ceiling, and its requester read only "waiting for its turn".
 func TestPricedOutBuildNamesTheAmountToItsRequester(t *testing.T) {
 	f, id, _ := validating(t)
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.FSM.Read(func(st *raftfsm.State) {
 		running, _ := st.Build(id)
 		for _, c := range []struct {
 			state  build.State
@@ -106,10 +106,10 @@ func TestPricedOutBuildNamesTheAmountToItsRequester(t *testing.T) {
 			left   int64
 			named  bool
 		}{
-			{build.Queued, f.requester.id(), 600_000, true},
-			{build.Bidding, f.requester.id(), 600_000, true},
-			{build.Queued, f.stranger.id(), 600_000, false},
-			{build.Queued, f.requester.id(), 0, false},
+			{build.Queued, f.requester.ID(), 600_000, true},
+			{build.Bidding, f.requester.ID(), 600_000, true},
+			{build.Queued, f.stranger.ID(), 600_000, false},
+			{build.Queued, f.requester.ID(), 0, false},
 		} {
 			b := &build.Build{
 				State: c.state, Requester: running.Requester, SubmittedAt: st.Now(), NotBefore: st.Now(), Terms: running.Terms,
@@ -129,8 +129,8 @@ func TestABuildThatAwaitsLargeMachinesNamesTheSize(t *testing.T) {
 	for _, i := range []int{0, 1, 7} {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
 	}
-	f.must(f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: sizedTerms(t, 2000)}))
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.Do(f.requester.Key, build.TypeSubmit, &build.Submit{Terms: sizedTerms(t, 2000)})
+	f.FSM.Read(func(st *raftfsm.State) {
 		if why := strings.Join(awaitedWorkers(st, st.Live()[0]), "; "); !strings.Contains(why, "it needs 6 operators with 2 processors. Drained: worker-1, worker-2 (") {
 			t.Errorf("the build waits because %q", why)
 		}
@@ -140,9 +140,9 @@ func TestABuildThatAwaitsLargeMachinesNamesTheSize(t *testing.T) {
 // A private pool has no stakes, but its build read that too few could "put up its stake".
 func TestAPrivatePoolsBuildAwaitsNoStake(t *testing.T) {
 	f := newFarm(t)
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.FSM.Read(func(st *raftfsm.State) {
 		pool, _ := st.Pool("house")
-		b := &build.Build{State: build.Queued, Requester: f.requester.id(), SubmittedAt: st.Now() - 2*beginsWithinMillis, Terms: build.Terms{Pool: "house", Platform: "host"}}
+		b := &build.Build{State: build.Queued, Requester: f.requester.ID(), SubmittedAt: st.Now() - 2*beginsWithinMillis, Terms: build.Terms{Pool: "house", Platform: "host"}}
 		if why := strings.Join(whyNoWorker(st, pool, b, seatVisibilityOf(st, b.Requester)), "; "); !strings.HasSuffix(why, "too few of the others can validate it") {
 			t.Errorf("the build waits because %q", why)
 		}

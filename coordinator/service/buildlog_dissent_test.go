@@ -16,7 +16,7 @@ import (
 )
 
 func (f *farm) logsWantedOf(w *party) (wanted []*gavelv1.WantedLog) {
-	f.fsm.Read(func(st *raftfsm.State) { wanted = f.server.wantedLogs(st, w.id()) })
+	f.FSM.Read(func(st *raftfsm.State) { wanted = f.server.wantedLogs(st, w.ID()) })
 	return wanted
 }
 
@@ -37,9 +37,9 @@ func TestADissenterSendsItsLogAndReportsAfterTheVerdict(t *testing.T) {
 	f.openAll()
 
 	var err error
-	f.fsm.Read(func(st *raftfsm.State) {
+	f.FSM.Read(func(st *raftfsm.State) {
 		b, _ := st.Build(id)
-		_, err = checkLogWriter(b, validator.id(), log, st.Now())
+		_, err = checkLogWriter(b, validator.ID(), log, st.Now())
 	})
 	if err == nil || f.logsWantedOf(validator) != nil {
 		t.Fatal("a validator may send its log before the verdict")

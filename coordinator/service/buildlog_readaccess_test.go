@@ -12,6 +12,7 @@ import (
 	"gavel/api/seal"
 	"gavel/internal/proof/cirun"
 	"gavel/internal/protocol/buildlog"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -19,7 +20,7 @@ import (
 
 func (f *farm) asAdmin(kind build.Type, m wire.Record) build.ID {
 	f.t.Helper()
-	out := f.apply(f.command(keyOf("admin"), kind, m))[0]
+	out := f.Apply(f.Command(fsmtest.Admin, kind, m))[0]
 	if out.Code != build.Done {
 		f.t.Fatalf("%v: %s", kind, out.Detail)
 	}
@@ -29,7 +30,7 @@ func (f *farm) asAdmin(kind build.Type, m wire.Record) build.ID {
 func (f *farm) setTeam(rules []string, members ...*party) {
 	m := build.TeamMembers{Rules: rules}
 	for _, p := range members {
-		m.Accounts = append(m.Accounts, p.id())
+		m.Accounts = append(m.Accounts, p.ID())
 	}
 	slices.SortFunc(m.Accounts, wire.Compare32)
 	f.asAdmin(build.TypeTeam, &build.SetTeam{Name: "web", Members: m})
@@ -47,8 +48,8 @@ func (f *farm) printing(text string) (id, key build.ID) {
 	id = build.ID(receipt.Subject)
 	f.draw()
 	holders, leases := f.assignments(id)
-	f.fsm.Read(func(st *raftfsm.State) {
-		for _, l := range assignments(st, holders[0].id()).Leases {
+	f.FSM.Read(func(st *raftfsm.State) {
+		for _, l := range assignments(st, holders[0].ID()).Leases {
 			if build.ID(l.Build) == id {
 				key = build.ID(l.LogKey)
 			}
@@ -63,13 +64,13 @@ func (f *farm) printing(text string) (id, key build.ID) {
 
 // job starts a CI job of a rule.
 func (f *farm) job(name string, rule build.ID, isolated bool) *party {
-	c := keyOf("coordinator")
-	m := &build.StartJob{Rule: rule, Isolated: isolated, TokenUse: build.TokenUse{Key: keyOf(name).PublicPKIX(), Token: keyOf(name).id(), ExpiresWallMillis: 1000}}
-	f.fsm.Read(func(st *raftfsm.State) {
+	c := fsmtest.Key("coordinator")
+	m := &build.StartJob{Rule: rule, Isolated: isolated, TokenUse: build.TokenUse{Key: fsmtest.Key(name).PublicPKIX(), Token: fsmtest.Key(name).ID(), ExpiresWallMillis: 1000}}
+	f.FSM.Read(func(st *raftfsm.State) {
 		signature, _ := c.Sign(m.VouchBytes(st.Cluster())) // it never fails
-		m.Vouches = []build.Vouch{{Coordinator: c.id(), Signature: signature}}
+		m.Vouches = []build.Vouch{{Coordinator: c.ID(), Signature: signature}}
 	})
-	if out := f.apply(f.command(c, build.TypeStartJob, m))[0]; out.Code != build.Done {
+	if out := f.Apply(f.Command(c, build.TypeStartJob, m))[0]; out.Code != build.Done {
 		f.t.Fatalf("starting a job: %s", out.Detail)
 	}
 	return f.dial(name)
@@ -107,7 +108,7 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 		}
 	}
 	earlier, _ := f.printing("before the team")
-	rule := f.asAdmin(build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: ann.id(), LifeMillis: 3_600_000}})
+	rule := f.asAdmin(build.TypeCIRule, &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: ann.ID(), LifeMillis: 3_600_000}})
 	f.setTeam([]string{"app"}, ann, ben)
 	id, _ := f.printing("the error")
 
@@ -122,7 +123,7 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 	} {
 		refused(who, p, id, true, "its log")
 	}
-	if err := f.server.FollowLog(t.Context(), ben.id(), id, false, func(*gavelv1.LogChunk) error { return nil }); status.Code(err) != codes.PermissionDenied {
+	if err := f.server.FollowLog(t.Context(), ben.ID(), id, false, func(*gavelv1.LogChunk) error { return nil }); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a colleague's token: %v", err)
 	}
 
@@ -131,15 +132,15 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 	ended := &build.Build{Requester: build.ID{9}, Job: run, Terms: build.Terms{Pool: "house"}}
 	for pool, want := range map[string]bool{"house": true, "spot": false} {
 		ended.Terms.Pool = pool
-		if a, err := f.server.AccessToBuild(t.Context(), ben.id(), ended); err != nil || a != (LogAccess{Shared: want}) {
+		if a, err := f.server.AccessToBuild(t.Context(), ben.ID(), ended); err != nil || a != (LogAccess{Shared: want}) {
 			t.Errorf("a job whose account has ended, in pool %s: %+v, %v", pool, a, err)
 		}
 		answer, err := gavelv1.NewInvocationsClient(ann.CASConn()).Sharing(t.Context(), &gavelv1.SharingRequest{Pool: pool})
 		if err != nil || answer.Shared != want {
 			t.Errorf("a console in pool %s: %v, %v", pool, answer, err)
 		}
-		f.fsm.Read(func(st *raftfsm.State) {
-			b := &build.Build{Rules: build.NewestRules, Requester: ann.id(), Terms: ended.Terms}
+		f.FSM.Read(func(st *raftfsm.State) {
+			b := &build.Build{Rules: build.NewestRules, Requester: ann.ID(), Terms: ended.Terms}
 			if got := logKeyOf(st, b) != b.Terms.LogKey; got != want {
 				t.Errorf("a builder in pool %s gets the team key: %v", pool, got)
 			}
@@ -160,7 +161,7 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 func TestAFarmUnderOlderRulesSharesNoLog(t *testing.T) {
 	f := newFarmUnder(t, build.RulesTolerant)
 	f.setTeam(nil, f.requester, f.stranger)
-	if a := f.server.AccessTo(f.stranger.id(), f.requester.id(), ""); a.Shared || !strings.HasSuffix(a.Advice, "gavel cluster rules newest, and then gavel team logs web shared") {
+	if a := f.server.AccessTo(f.stranger.ID(), f.requester.ID(), ""); a.Shared || !strings.HasSuffix(a.Advice, "gavel cluster rules newest, and then gavel team logs web shared") {
 		t.Errorf("%+v", a)
 	}
 }

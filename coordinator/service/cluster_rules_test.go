@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -12,11 +13,11 @@ import (
 
 // An upgraded farm once went on building under rules with known holes, for as long as nobody switched them.
 func TestOldRulesTakeNoNewBuilds(t *testing.T) {
-	f, self := newFarmUnder(t, build.RulesFair), keyOf("coordinator")
+	f, self := newFarmUnder(t, build.RulesFair), fsmtest.Key("coordinator")
 	earlier, later := newProject(t, "earlier"), newProject(t, "later")
 	upload(t, f.requester, append(earlier.blobs, later.blobs...)...)
-	taken := f.command(keyOf("requester"), build.TypeSubmit, &build.Submit{Terms: earlier.terms("house")})
-	running := f.apply(taken)[0] // as a coordinator of the earlier release did
+	taken := f.Command(fsmtest.Key("requester"), build.TypeSubmit, &build.Submit{Terms: earlier.terms("house")})
+	running := f.Apply(taken)[0] // as a coordinator of the earlier release did
 	check(t, build.Failure(running))
 
 	_, err := f.requester.Do(t.Context(), build.TypeSubmit, &build.Submit{Terms: later.terms("house")})
@@ -30,11 +31,11 @@ func TestOldRulesTakeNoNewBuilds(t *testing.T) {
 
 	vouch, err := self.Sign(build.RulesBytes(f.requester.Cluster(), build.NewestRules))
 	check(t, err)
-	check(t, build.Failure(f.apply(f.command(keyOf("admin"), build.TypeRules, &build.SetRules{
-		Rules: build.NewestRules, Known: []build.Vouch{{Coordinator: self.id(), Signature: vouch}},
+	check(t, build.Failure(f.Apply(f.Command(fsmtest.Admin, build.TypeRules, &build.SetRules{
+		Rules: build.NewestRules, Known: []build.Vouch{{Coordinator: self.ID(), Signature: vouch}},
 	}))[0]))
 	for id, want := range map[build.ID]build.Rules{running.Subject: build.RulesFair, f.submit(later, "house"): build.NewestRules} {
-		f.fsm.Read(func(st *raftfsm.State) {
+		f.FSM.Read(func(st *raftfsm.State) {
 			if b, _ := st.Build(id); b.Rules != want {
 				t.Errorf("a build has rules %d, want %d", b.Rules, want)
 			}

@@ -1,13 +1,8 @@
 package service
 
 import (
-	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/hpke"
-	"crypto/rand"
 	"crypto/sha256"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net"
@@ -34,6 +29,7 @@ import (
 	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/storage"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/auction"
@@ -44,27 +40,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// signer is an Ed25519 key made from a name.
-type signer struct{ key ed25519.PrivateKey }
-
-func keyOf(name string) signer {
-	seed := sha256.Sum256([]byte(name))
-	return signer{ed25519.NewKeyFromSeed(seed[:])}
-}
-
-func (s signer) PublicPKIX() []byte {
-	der, err := x509.MarshalPKIXPublicKey(s.key.Public())
-	if err != nil {
-		panic(err)
-	}
-	return der
-}
-func (s signer) Sign(msg []byte) ([]byte, error) { return ed25519.Sign(s.key, msg), nil }
-func (s signer) id() build.ID                    { return build.AccountID(s.PublicPKIX()) }
-
 // party is a participant with a client of its own.
 type party struct {
-	signer
+	fsmtest.Key
 	*api.Client
 	blobs      *client.Client
 	imageBlobs *client.Client // of images
@@ -73,11 +51,11 @@ type party struct {
 // farm is a cluster of one coordinator with the keys of all participants, served on the
 // loopback address. The test plays Raft and the coordinator's loops.
 type farm struct {
+	*fsmtest.Driver
 	rules     build.Rules
 	pool      string // of the workers
 	t         *testing.T
 	server    *Server
-	fsm       *raftfsm.FSM
 	seal      *seal.PrivateKey
 	share     beacon.Share
 	address   string
@@ -89,8 +67,6 @@ type farm struct {
 	workers   []*party
 
 	mu      sync.Mutex // guards what follows
-	index   uint64
-	entries [][]byte
 	archive map[build.ID]*build.Build
 	log     *logpublisher.Publisher // what requesters are shown of
 	down    error                   // what Propose answers instead
@@ -128,11 +104,9 @@ func newFarmUnder(t *testing.T, rules build.Rules) *farm {
 func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKey) *farm {
 	t.Helper()
 	f := &farm{t: t, rules: rules, pool: pool, seal: key, archive: make(map[build.ID]*build.Build)}
+	f.Driver = fsmtest.Start(t, f.genesis())
+	f.share = f.GenerateKeys("coordinator", key.HPKE())
 	var err error
-	g := f.genesis()
-	f.fsm, err = raftfsm.New(g)
-	check(t, err)
-	f.generateKeys()
 	dir := t.TempDir()
 	f.store, err = disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true, RecordUse: storage.UseEvery(storage.DefaultRetention)})
 	check(t, err)
@@ -147,9 +121,9 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 	imageBlobs, err := disk.Open(filepath.Join(dir, "imageBlobs"), disk.Options{Cache: true})
 	check(t, err)
 	served := Store{f.store, f.kept}
-	blobs := NewBlobs(served, accounts, registry, imageBlobs, f.fsm)
+	blobs := NewBlobs(served, accounts, registry, imageBlobs, f.FSM)
 	f.server = New(Config{
-		Name: "coordinator-1", Signer: keyOf("coordinator"), FSM: f.fsm, Consensus: f, Duties: f, Archive: f,
+		Name: "coordinator-1", Signer: fsmtest.Key("coordinator"), FSM: f.FSM, Consensus: f, Duties: f, Archive: f,
 		Blobs: blobs, Evidence: evidence{f: f}, Logs: logs, Log: slog.New(slog.DiscardHandler),
 	})
 	s := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.StreamInterceptor(revokedstreams.Streams))
@@ -191,51 +165,27 @@ func (e evidence) Lookup(id build.ID) (*logpublisher.Logged, error) {
 func workerName(i int) string { return fmt.Sprintf("worker-%d", i+1) }
 
 func (f *farm) genesis() *raftfsm.Genesis {
-	c, public := keyOf("coordinator"), f.seal.Public()
-	g := &raftfsm.Genesis{
-		Name: "test", Currency: "credits", Simulated: true, Rules: f.rules, Params: build.DefaultParams(), Drop: 10_000 * escrow.One,
-		Pools: []build.Pool{
-			{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine},
-			{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator},
-		},
-		Coordinators: []build.Coordinator{{ID: c.id(), Name: "coordinator-1", Operator: "c", Key: c.PublicPKIX(), SealKey: public[:]}},
-		AdminKey:     keyOf("admin").PublicPKIX(), ClusterKey: keyOf("cluster").PublicPKIX(),
-	}
-	for _, name := range []string{"requester", "stranger"} {
-		g.Founders = append(g.Founders, raftfsm.Founder{Key: keyOf(name).PublicPKIX(), Name: name, Role: escrow.Requester})
-	}
+	g := fsmtest.NewGenesis(
+		build.Pool{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine},
+		build.Pool{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator},
+	)
+	g.Rules = f.rules
+	g.Drop = 10_000 * escrow.One
+	fsmtest.AddCoordinator(g, "coordinator", "coordinator-1", "c", f.seal.Public())
+	fsmtest.AddFounders(g, escrow.Requester, "requester", "stranger")
 	for i := range f.size() {
-		g.Founders = append(g.Founders, raftfsm.Founder{Key: keyOf(workerName(i)).PublicPKIX(), Name: workerName(i), Role: escrow.Worker})
-		g.Operators = append(g.Operators, build.Admit{Operator: fmt.Sprintf("operator-%d", i+1), Members: []build.Member{{Account: keyOf(workerName(i)).id(), Machine: fmt.Sprintf("machine-%d", i+1)}}})
+		worker := fsmtest.Key(workerName(i))
+		fsmtest.AddFounders(g, escrow.Worker, worker)
+		fsmtest.Admit(g, worker.ID(), fmt.Sprintf("operator-%d", i+1), fmt.Sprintf("machine-%d", i+1))
 	}
-	slices.SortFunc(g.Operators, func(a, b build.Admit) int { return cmp.Compare(a.Operator, b.Operator) })
-	check(f.t, g.Sign(keyOf("admin").Sign))
 	return g
-}
-
-// generateKeys runs the ceremony of a cluster of one.
-func (f *farm) generateKeys() {
-	var c beacon.Ceremony
-	f.fsm.Read(func(s *raftfsm.State) { c = s.Ceremony() })
-	dealing, err := beacon.NewDealing(rand.Reader, c, 1)
-	check(f.t, err)
-	d, err := dealing.Deal([]hpke.PublicKey{f.seal.HPKE().PublicKey()})
-	check(f.t, err)
-	f.apply(f.command(keyOf("coordinator"), build.TypeDeal, &build.Deal{Deal: wire.Encode(d)}))
-	f.apply(f.command(keyOf("coordinator"), build.TypeComplain, &build.Complain{}))
-	secret, err := beacon.OpenShare(c, d, 1, f.seal.HPKE())
-	check(f.t, err)
-	f.fsm.Read(func(s *raftfsm.State) {
-		f.share, err = beacon.CombineShares(1, []beacon.Secret{secret}, s.Keys().Group.Shares[0])
-	})
-	check(f.t, err)
 }
 
 func (f *farm) dial(name string) *party {
 	f.t.Helper()
-	p := &party{signer: keyOf(name)}
+	p := &party{Key: fsmtest.Key(name)}
 	var err error
-	p.Client, err = api.Dial(f.t.Context(), api.Options{Endpoints: []string{f.address}, Signer: p.signer, Timeout: 2 * time.Second})
+	p.Client, err = api.Dial(f.t.Context(), api.Options{Endpoints: []string{f.address}, Signer: p.Key, Timeout: 2 * time.Second})
 	check(f.t, err)
 	f.t.Cleanup(func() { p.Client.Close() })
 	p.blobs, err = client.New([]grpc.ClientConnInterface{p.CASConn()}, client.Options{})
@@ -258,32 +208,8 @@ func (f *farm) register(i int) {
 	check(f.t, err)
 }
 
-// command signs a command as its sender would.
-func (f *farm) command(by signer, t build.Type, payload wire.Record) build.Command {
-	m := build.Command{Version: build.Version, Type: t, Payload: wire.Encode(payload)}
-	if !t.Signed() {
-		return m
-	}
-	m.Sender = by.id()
-	rand.Read(m.Request[:])
-	f.fsm.Read(func(s *raftfsm.State) {
-		m.ValidUntilMillis = s.Now() + 60_000
-		m.Signature, _ = by.Sign(m.SigningBytes(s.Cluster()))
-	})
-	return m
-}
-
-// apply applies one entry, in place of Raft.
-func (f *farm) apply(commands ...build.Command) []build.Outcome {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.index++
-	f.entries = append(f.entries, wire.Encode(&build.Batch{Commands: commands}))
-	return f.fsm.Apply(f.index, f.entries[f.index-1])
-}
-
 // Propose implements Consensus.
-func (f *farm) Propose(_ context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
+func (f *farm) Propose(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
 	f.mu.Lock()
 	f.tries++
 	down := f.down
@@ -291,8 +217,7 @@ func (f *farm) Propose(_ context.Context, commands []build.Command) ([]build.Out
 	if down != nil {
 		return nil, 0, down
 	}
-	out := f.apply(commands...)
-	return out, f.index, nil
+	return f.Driver.Propose(ctx, commands)
 }
 
 // ProposeHere implements Consensus.
@@ -333,7 +258,7 @@ func (f *farm) draw() {
 	f.t.Helper()
 	for {
 		var commands []build.Command
-		f.fsm.Read(func(s *raftfsm.State) {
+		f.FSM.Read(func(s *raftfsm.State) {
 			for _, d := range s.Demands() {
 				msg := d.Message(s.Cluster())
 				sig, err := s.Keys().Group.Combine(msg, []beacon.Partial{f.share.Sign(msg)})
@@ -344,7 +269,7 @@ func (f *farm) draw() {
 		if len(commands) == 0 {
 			return
 		}
-		for _, o := range f.apply(commands...) {
+		for _, o := range f.Apply(commands...) {
 			if o.Code != build.Done {
 				f.t.Fatalf("beacon: %s", o.Detail)
 			}
@@ -357,13 +282,11 @@ func (f *farm) openAll() {
 	f.t.Helper()
 	var duties []raftfsm.OpeningDuty
 	var cluster build.ID
-	f.fsm.Read(func(s *raftfsm.State) { duties, cluster = s.Openings(), s.Cluster() })
+	f.FSM.Read(func(s *raftfsm.State) { duties, cluster = s.Openings(), s.Cluster() })
 	for _, d := range duties {
 		o, err := seal.OpenLodgement(f.seal, 0, 1, cluster, d.Build, d.Lease, d.Commitment, d.Lodged)
 		check(f.t, err)
-		if out := f.apply(f.command(signer{}, build.TypeOpening, &build.OpeningOf{Build: d.Build, Lease: d.Lease, Opening: *o}))[0]; out.Code != build.Done {
-			f.t.Fatalf("opening: %s", out.Detail)
-		}
+		f.Do(fsmtest.Nobody, build.TypeOpening, &build.OpeningOf{Build: d.Build, Lease: d.Lease, Opening: *o})
 	}
 }
 
@@ -444,13 +367,13 @@ func (f *farm) submit(p *project, pool string) build.ID {
 
 // assignment returns who holds an active assignment of a build, in order of assignment.
 func (f *farm) assignments(id build.ID) (holders []*party, assignments []build.ID) {
-	f.fsm.Read(func(s *raftfsm.State) {
+	f.FSM.Read(func(s *raftfsm.State) {
 		b, _ := s.Build(id)
 		for i := range b.Attempts {
 			if a := &b.Attempts[i]; a.Active() {
 				assignments = append(assignments, a.Lease(id))
 				for _, w := range f.workers {
-					if w.id() == a.Worker {
+					if w.ID() == a.Worker {
 						holders = append(holders, w)
 					}
 				}
@@ -477,8 +400,8 @@ func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Ma
 	o.Nonce = assignment
 	by := action.Author{Cluster: w.Cluster(), Build: id, Role: role, Simulated: true, StartedWallMillis: 1000, FinishedWallMillis: 2000}
 	var coordinators []build.Coordinator
-	f.fsm.Read(func(s *raftfsm.State) {
-		worker, _ := s.Worker(w.id())
+	f.FSM.Read(func(s *raftfsm.State) {
+		worker, _ := s.Worker(w.ID())
 		copied := *worker
 		by.Worker, coordinators = &copied, s.Genesis().Coordinators
 	})
@@ -486,7 +409,7 @@ func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Ma
 	check(f.t, err)
 	o.Signature, err = w.Sign(attest.Payload(statement))
 	check(f.t, err)
-	commitment := o.Commitment(w.Cluster(), w.id(), id)
+	commitment := o.Commitment(w.Cluster(), w.ID(), id)
 	lodged, err := seal.Lodgement(coordinators, w.Cluster(), id, assignment, commitment, &o)
 	check(f.t, err)
 	_, err = w.Do(f.t.Context(), build.TypeCommit, &build.Commit{Build: id, Lease: assignment, Commitment: commitment, Lodged: lodged})

@@ -208,8 +208,8 @@ func TestWorkerOfAnotherArchitectureStopsNoImage(t *testing.T) {
 	f := newFarm(t)
 	var w build.Worker
 	var key []byte
-	f.fsm.Read(func(st *raftfsm.State) {
-		first, _ := st.Worker(f.workers[0].id())
+	f.FSM.Read(func(st *raftfsm.State) {
+		first, _ := st.Worker(f.workers[0].ID())
 		w = *first
 		a, _ := st.Account(w.ID)
 		key = a.Key
@@ -232,8 +232,8 @@ func TestImagesNobodyCouldRunAreRefused(t *testing.T) {
 	ctx := t.Context()
 	terms := func(root string) *build.Terms {
 		var pool string
-		f.fsm.Read(func(st *raftfsm.State) {
-			w, _ := st.Worker(f.workers[0].id())
+		f.FSM.Read(func(st *raftfsm.State) {
+			w, _ := st.Worker(f.workers[0].ID())
 			pool = w.Pool
 		})
 		return &build.Terms{Pool: pool, Platform: root}
@@ -277,7 +277,7 @@ func TestADroppedKeyThatStaysACustomerChangesNoImage(t *testing.T) {
 		return err
 	}
 	check(t, add("early", "before she was admitted"))
-	_, err := admin.Do(ctx, build.TypeAdmit, &build.Admit{Operator: "company", Members: []build.Member{{Account: leaver.id()}}})
+	_, err := admin.Do(ctx, build.TypeAdmit, &build.Admit{Operator: "company", Members: []build.Member{{Account: leaver.ID()}}})
 	check(t, err)
 	check(t, add("tools", "first"))
 	check(t, add("tools", "second"))

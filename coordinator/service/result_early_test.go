@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -156,8 +157,8 @@ func TestEarlyResultsAreForgotten(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					f.server.ViewFor(f.requester.id(), &build.Build{ID: id})
-					f.apply(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: 1}))
+					f.server.ViewFor(f.requester.ID(), &build.Build{ID: id})
+					f.Apply(f.Command(fsmtest.Nobody, build.TypeTick, &build.Tick{ElapsedMillis: 1}))
 				}
 			}
 		})

@@ -14,6 +14,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/protocol/saltedhash"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -30,22 +31,12 @@ func (f *farm) CollectStored(ctx context.Context, id, assignment build.ID) error
 	if err != nil {
 		return err
 	}
-	sig, _ := keyOf("coordinator").Sign(m.Signed(f.server.cluster))
-	m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
-	if out := f.apply(f.command(signer{}, build.TypeStored, m))[0]; out.Code != build.Done {
+	sig, _ := fsmtest.Key("coordinator").Sign(m.Signed(f.server.cluster))
+	m.Vouches = []build.Vouch{{Coordinator: fsmtest.Key("coordinator").ID(), Signature: sig}}
+	if out := f.Apply(f.Command(fsmtest.Nobody, build.TypeStored, m))[0]; out.Code != build.Done {
 		return fmt.Errorf("%s", out.Detail)
 	}
 	return nil
-}
-
-// must applies a command, which must be done.
-func (f *farm) must(m build.Command) build.Outcome {
-	f.t.Helper()
-	out := f.apply(m)[0]
-	if out.Code != build.Done {
-		f.t.Fatalf("%v: %s", m.Type, out.Detail)
-	}
-	return out
 }
 
 // auctioneer draws, and does what the farm state asks of its auctioneer.
@@ -54,9 +45,9 @@ func (f *farm) auctioneer() {
 	for more := true; more; {
 		f.draw()
 		var duties []build.Auctioneer
-		f.fsm.Read(func(s *raftfsm.State) { duties = s.AuctioneerDuties(keyOf("coordinator").id()) })
+		f.FSM.Read(func(s *raftfsm.State) { duties = s.AuctioneerDuties(fsmtest.Key("coordinator").ID()) })
 		for i := range duties {
-			f.must(f.command(keyOf("coordinator"), build.TypeAuctioneer, &duties[i]))
+			f.Do(fsmtest.Key("coordinator"), build.TypeAuctioneer, &duties[i])
 		}
 		more = len(duties) > 0
 	}
@@ -73,7 +64,7 @@ func awardedFor(t *testing.T, p *project) (f *farm, _ *project, id build.ID) {
 	check(t, err)
 	f = newFarmOf(t, build.NewestRules, "spot", key)
 	for _, w := range f.workers {
-		f.must(f.command(w.signer, build.TypeStake, &build.Stake{Amount: 5_000 * escrow.One}))
+		f.Do(w.Key, build.TypeStake, &build.Stake{Amount: 5_000 * escrow.One})
 	}
 	upload(t, f.requester, p.blobs...)
 	terms := p.terms("spot")
@@ -81,21 +72,21 @@ func awardedFor(t *testing.T, p *project) (f *farm, _ *project, id build.ID) {
 	if p.action.Annexed {
 		terms.LogKey = build.ID{9}
 	}
-	m := f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: terms})
+	m := f.Command(f.requester.Key, build.TypeSubmit, &build.Submit{Terms: terms})
 	m.Request = [16]byte{1}
 	m.Signature, _ = f.requester.Sign(m.SigningBytes(f.server.cluster))
-	id = f.must(m).Subject
+	id = f.Must(m).Subject
 	f.auctioneer()
 	auction := build.AuctionID(id, 0)
 	price := func(i int) escrow.Credits { return escrow.Credits(i+1) * escrow.One }
 	for i, w := range f.workers {
-		sealed := build.BidCommitment(f.server.cluster, auction, w.id(), price(i), 1000, build.ID{}, build.ID{1})
-		f.must(f.command(w.signer, build.TypeBid, &build.PlaceBid{Build: id, Auction: auction, Commitment: sealed}))
+		sealed := build.BidCommitment(f.server.cluster, auction, w.ID(), price(i), 1000, build.ID{}, build.ID{1})
+		f.Do(w.Key, build.TypeBid, &build.PlaceBid{Build: id, Auction: auction, Commitment: sealed})
 	}
-	f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().BiddingMillis}))
+	f.Tick(build.DefaultParams().BiddingMillis)
 	f.auctioneer()
 	for i, w := range f.workers {
-		f.must(f.command(w.signer, build.TypeReveal, &build.Reveal{Build: id, Auction: auction, Price: price(i), FinishMillis: 1000, Nonce: build.ID{1}}))
+		f.Do(w.Key, build.TypeReveal, &build.Reveal{Build: id, Auction: auction, Price: price(i), FinishMillis: 1000, Nonce: build.ID{1}})
 	}
 	f.auctioneer()
 	return f, p, id
@@ -106,7 +97,7 @@ func (f *farm) commitSalted(p *project, id build.ID, content string, saltOf func
 	f.t.Helper()
 	holders, leases := f.assignments(id)
 	var err error
-	p.work.Salted, err = saltedhash.Of(result(content), build.Salt(f.server.cluster, id, saltOf(holders[0]).id()), []byte(content))
+	p.work.Salted, err = saltedhash.Of(result(content), build.Salt(f.server.cluster, id, saltOf(holders[0]).ID()), []byte(content))
 	check(f.t, err)
 	role := attest.RoleValidator
 	if holders[0] == f.workers[0] {

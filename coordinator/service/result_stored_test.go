@@ -14,13 +14,13 @@ import (
 // and every blob in it, all uploaded by the worker itself.
 func TestStoredVouchesForNothingElse(t *testing.T) {
 	f := newFarm(t)
-	blobs, worker := f.server.Blobs, f.workers[0].id()
+	blobs, worker := f.server.Blobs, f.workers[0].ID()
 	put := func(account build.ID, raw []byte) {
 		t.Helper()
 		check(t, visibility.NewView(blobs.store, blobs.accounts, account).Put(t.Context(), cas.Of(raw), bytes.NewReader(raw)))
 	}
 	put(worker, []byte("mine"))
-	put(f.stranger.id(), []byte("a stranger's secret"))
+	put(f.stranger.ID(), []byte("a stranger's secret"))
 	p := newProject(t, "int main(){}")
 	upload(t, f.requester, p.blobs...)
 	garbage := []byte("no action")
@@ -45,7 +45,7 @@ func TestStoredVouchesForNothingElse(t *testing.T) {
 	} {
 		m := result(c.content)
 		put(worker, m.Bytes())
-		b := &build.Build{ID: build.ID{1}, Requester: f.requester.id(), Terms: p.terms("house"), Verdict: build.Agreed, Attempts: []build.Attempt{{
+		b := &build.Build{ID: build.ID{1}, Requester: f.requester.ID(), Terms: p.terms("house"), Verdict: build.Agreed, Attempts: []build.Attempt{{
 			Worker: worker, State: build.AttemptOpened, Opening: build.Opening{Summary: m.Summarise()},
 		}}}
 		c.change(b)

@@ -19,6 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/workerlosses"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -42,7 +43,7 @@ func TestSendRefusesBeforeProposing(t *testing.T) {
 		"signature":   {func(m *build.Command) { m.Signature[0] ^= 1 }, false, build.CodeBadSignature},
 		"own payload": {func(m *build.Command) { m.Payload = wire.Encode(&build.Stake{Amount: 2}) }, false, build.CodeBadSignature},
 	} {
-		m := f.command(f.requester.signer, build.TypeStake, &build.Stake{Amount: 1})
+		m := f.Command(f.requester.Key, build.TypeStake, &build.Stake{Amount: 1})
 		c.change(&m)
 		if c.resign {
 			m.Signature, _ = f.requester.Sign(m.SigningBytes(f.requester.Cluster()))
@@ -53,7 +54,7 @@ func TestSendRefusesBeforeProposing(t *testing.T) {
 			t.Errorf("%s: %v, %v after %d proposals", name, r, err, f.tries-before)
 		}
 	}
-	m := f.command(f.stranger.signer, build.TypeStake, &build.Stake{Amount: 1})
+	m := f.Command(f.stranger.Key, build.TypeStake, &build.Stake{Amount: 1})
 	if _, err := f.requester.Farm().Send(t.Context(), &gavelv1.SendRequest{Command: wire.Encode(&m)}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("another's command: %v", err)
 	}
@@ -85,7 +86,7 @@ func TestSendWithoutALeader(t *testing.T) {
 	f.down = consensus.ErrNoLeader
 	f.mu.Unlock()
 	ctx, cancel := context.WithCancel(t.Context())
-	m := f.command(f.requester.signer, build.TypeStake, &build.Stake{Amount: 1})
+	m := f.Command(f.requester.Key, build.TypeStake, &build.Stake{Amount: 1})
 	done := make(chan error, 1)
 	go func() {
 		_, _, err := f.server.propose(ctx, &m)
@@ -207,7 +208,7 @@ func TestLooksSecret(t *testing.T) {
 // Only a coordinator of the genesis with a token for this one may call the Node service.
 func TestNodeIsForCoordinators(t *testing.T) {
 	f := newFarm(t)
-	call := func(s signer, audience string) error {
+	call := func(s fsmtest.Key, audience string) error {
 		conn, err := grpc.NewClient(f.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithPerRPCCredentials(api.NewCredentials(f.requester.Cluster(), audience, s)))
 		check(t, err)
@@ -215,17 +216,17 @@ func TestNodeIsForCoordinators(t *testing.T) {
 		_, err = gavelv1.NewNodeClient(conn).Status(t.Context(), &gavelv1.StatusRequest{})
 		return err
 	}
-	self := api.AudienceNode(keyOf("coordinator").id())
-	if err := call(keyOf("coordinator"), self); err != nil {
+	self := api.AudienceNode(fsmtest.Key("coordinator").ID())
+	if err := call(fsmtest.Key("coordinator"), self); err != nil {
 		t.Errorf("a coordinator: %v", err)
 	}
-	if err := call(keyOf("requester"), self); status.Code(err) != codes.PermissionDenied {
+	if err := call(fsmtest.Key("requester"), self); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a requester: %v", err)
 	}
-	if err := call(keyOf("coordinator"), api.AudienceNode(build.ID{7})); status.Code(err) != codes.Unauthenticated {
+	if err := call(fsmtest.Key("coordinator"), api.AudienceNode(build.ID{7})); status.Code(err) != codes.Unauthenticated {
 		t.Errorf("a token for another coordinator: %v", err)
 	}
-	if err := call(keyOf("coordinator"), api.AudienceFarm); status.Code(err) != codes.Unauthenticated {
+	if err := call(fsmtest.Key("coordinator"), api.AudienceFarm); status.Code(err) != codes.Unauthenticated {
 		t.Errorf("a token for the farm: %v", err)
 	}
 }
@@ -272,7 +273,7 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 	}
 	tick := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{ElapsedMillis: 10})}
 	for range 20 {
-		f.apply(tick)
+		f.Apply(tick)
 	}
 	for range workersOfFarm { // one build each, so that worker 1 gets an assignment
 		f.submit(p, "house")
@@ -283,9 +284,9 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 		t.Errorf("after the award: %v", got)
 	}
 	var again *gavelv1.Assignments
-	f.fsm.Read(func(s *raftfsm.State) {
-		again = assignments(s, f.workers[0].id())
-		again.Standing = new(workerlosses.Book).Of(s, f.workers[0].id(), 0)
+	f.FSM.Read(func(s *raftfsm.State) {
+		again = assignments(s, f.workers[0].ID())
+		again.Standing = new(workerlosses.Book).Of(s, f.workers[0].ID(), 0)
 	})
 	again.FarmMillis += 5
 	again.Standing.Index += 5

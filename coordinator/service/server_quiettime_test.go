@@ -7,6 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/farmclock"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -20,8 +21,8 @@ func TestThePrecheckAllowsAnHourMoreThanTheRules(t *testing.T) {
 	}{build.RulesTolerant: {2, "an hour"}, build.RulesShared: {4, "three hours"}} {
 		f := newFarmUnder(t, rules)
 		for late, want := range []build.Code{build.Done, build.CodeMalformed} {
-			m := f.command(f.requester.signer, build.TypeStake, &build.Stake{Amount: 1})
-			f.fsm.Read(func(s *raftfsm.State) { m.ValidUntilMillis = s.Now() + limit.hours*3_600_000 + int64(late) })
+			m := f.Command(f.requester.Key, build.TypeStake, &build.Stake{Amount: 1})
+			f.FSM.Read(func(s *raftfsm.State) { m.ValidUntilMillis = s.Now() + limit.hours*3_600_000 + int64(late) })
 			m.Signature, _ = f.requester.Sign(m.SigningBytes(f.requester.Cluster()))
 			if out := f.server.precheck(&m); out.Code != want || want != build.Done && !strings.Contains(out.Detail, limit.words) {
 				t.Errorf("rules %d, %d ms over the limit: %+v", rules, late, out)
@@ -32,14 +33,14 @@ func TestThePrecheckAllowsAnHourMoreThanTheRules(t *testing.T) {
 
 // A worker that connects in a quiet time must not believe that its lease lasts longer than it does.
 func TestALeaseIsShorterByTheUnwrittenTime(t *testing.T) {
-	f, self := newFarm(t), keyOf("coordinator")
+	f, self := newFarm(t), fsmtest.Key("coordinator")
 	vouch, _ := self.Sign(build.RulesBytes(f.requester.Cluster(), build.NewestRules))
-	check(t, build.Failure(f.apply(f.command(keyOf("admin"), build.TypeRules, &build.SetRules{
-		Rules: build.NewestRules, Reason: "slow links", LeaseMillis: 600_000, Known: []build.Vouch{{Coordinator: self.id(), Signature: vouch}},
+	check(t, build.Failure(f.Apply(f.Command(fsmtest.Admin, build.TypeRules, &build.SetRules{
+		Rules: build.NewestRules, Reason: "slow links", LeaseMillis: 600_000, Known: []build.Vouch{{Coordinator: self.ID(), Signature: vouch}},
 	}))[0]))
 	id := f.submit(newProject(t, "int main(){}"), "house")
 	f.draw()
-	f.apply(build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{ElapsedMillis: 40_000})}) // a younger build gets regular ticks
+	f.Apply(build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{ElapsedMillis: 40_000})}) // a younger build gets regular ticks
 	holders, _ := f.assignments(id)
 	first := func() *gavelv1.Assignments {
 		for m, err := range holders[0].Work(t.Context()) {

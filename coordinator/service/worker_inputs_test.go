@@ -95,13 +95,13 @@ func TestAWorkerGetsOnlyTheChange(t *testing.T) {
 		for _, raw := range p.blobs {
 			all = append(all, cas.Content{Digest: cas.Of(raw), Data: raw})
 		}
-		for _, err := range visibility.NewView(blobs.store, blobs.accounts, f.requester.id()).PutAll(t.Context(), all) {
+		for _, err := range visibility.NewView(blobs.store, blobs.accounts, f.requester.ID()).PutAll(t.Context(), all) {
 			check(t, err)
 		}
 	}
 	visit := func(worker int, p *project) [][]byte {
 		store(p)
-		x, err := blobs.Errand(t.Context(), f.workers[worker].id(), f.requester.id(), p.action.Digest)
+		x, err := blobs.Errand(t.Context(), f.workers[worker].ID(), f.requester.ID(), p.action.Digest)
 		check(t, err)
 		defer x.End()
 		return x.Inputs(t.Context())
@@ -123,13 +123,13 @@ func TestAWorkerGetsOnlyTheChange(t *testing.T) {
 // A worker is sent nothing that it could not fetch.
 func TestSentInputsKeepTheRights(t *testing.T) {
 	f := newFarm(t)
-	blobs, worker := f.server.Blobs, f.workers[0].id()
+	blobs, worker := f.server.Blobs, f.workers[0].ID()
 	p := newProject(t, "a stranger's secret")
 	upload(t, f.stranger, p.blobs[0])
 	upload(t, f.requester, p.blobs[1:]...)
-	a := assignedAction{f.requester.id(), p.action.Digest}
+	a := assignedAction{f.requester.ID(), p.action.Digest}
 	wantBlobs(t, "without an assignment", blobs.inputsToPush(t.Context(), worker, []assignedAction{a}))
-	worker = f.workers[1].id()
+	worker = f.workers[1].ID()
 	blobs.errands.of = map[build.ID][]*Errand{worker: {{assignedAction: a}}}
 	sent := blobs.inputsToPush(t.Context(), worker, []assignedAction{a})
 	if slices.ContainsFunc(sent, func(raw []byte) bool { return cas.Of(raw) == cas.Of(p.blobs[0]) }) {

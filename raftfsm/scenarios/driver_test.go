@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"gavel/internal/assurance"
+	"gavel/internal/testkit/fsmtest"
 	. "gavel/raftfsm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -114,15 +115,8 @@ func newFarm(t testing.TB, o farmOptions) *farm {
 		if o.operators > 0 {
 			operator = fmt.Sprintf("op-%03d", i%o.operators)
 		}
-		at := slices.IndexFunc(g.Operators, func(a build.Admit) bool { return a.Operator == operator })
-		if at < 0 {
-			g.Operators = append(g.Operators, build.Admit{Operator: operator})
-			at = len(g.Operators) - 1
-		}
-		g.Operators[at].Members = append(g.Operators[at].Members, build.Member{Account: build.AccountID(f.workers[i]), Machine: fmt.Sprintf("m-%03d", i)})
-		g.Operators[at].SortMembers()
+		fsmtest.Admit(g, build.AccountID(f.workers[i]), operator, fmt.Sprintf("m-%03d", i))
 	}
-	slices.SortFunc(g.Operators, func(a, b build.Admit) int { return cmp.Compare(a.Operator, b.Operator) })
 	d := g.Digest()
 	g.Signature = cheapSign(f.admin, d[:])
 	// Validate's own check of the admin's signature is the real one; the state

@@ -14,6 +14,7 @@ import (
 	"gavel/api"
 	"gavel/internal/base/durable"
 	"gavel/internal/money/bank"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -79,9 +80,9 @@ func (s *simulation) replay() {
 	}
 	r := s.recorded[len(s.recorded)-1-s.random.IntN(span)]
 	if r.Request != s.waiting && s.random.IntN(2) == 0 {
-		r.Command = s.sign(r.by, r.Type, r.Payload)
+		r.Command = s.Sign(fsmtest.Key(r.by), r.Type, r.Payload)
 	}
-	s.apply(r.Command)
+	s.Apply(r.Command)
 	s.replays++
 }
 
@@ -112,7 +113,7 @@ func (s *simulation) command(by string, m build.Command) (build.Outcome, error) 
 	s.recorded = append(s.recorded, recorded{by, m})
 	s.waiting = m.Request
 	s.step("before " + effect)
-	out := s.apply(m)
+	out := s.Apply(m)[0]
 	s.step("after " + effect)
 	if s.target > 0 && s.random.IntN(10) == 0 {
 		return out, api.ErrOutcomeUnknown
@@ -159,7 +160,7 @@ func (s *simulation) receive(name string, amount escrow.Credits) {
 	old, err := filepath.Glob(filepath.Join(s.folder.Dir, "incoming", "*"))
 	check(s.t, err)
 	for _, path := range old {
-		s.fsm.Read(func(st *raftfsm.State) {
+		s.FSM.Read(func(st *raftfsm.State) {
 			if _, booked := st.Deposited("R" + strings.TrimSuffix(filepath.Base(path), ".csv")); booked > 0 {
 				check(s.t, os.Remove(path))
 			}
@@ -271,9 +272,9 @@ func TestKillsAndReplays(t *testing.T) {
 		s.round(0)
 		s.clerk()
 		s.round(0)
-		s.apply(build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{ElapsedMillis: 60_000})})
+		s.Tick(60_000)
 		if turn%50 == 0 {
-			s.restart()
+			s.Restart()
 		}
 	}
 	s.drain()
@@ -292,7 +293,7 @@ func (s *simulation) compare() {
 			s.t.Errorf("%s has %v after %d orders, and %d open payouts; want %v after %d", name, escrow.Credits(own.Available), own.NextNumber-1, s.open(name), s.has[name], s.orders[name])
 		}
 	}
-	s.fsm.Read(func(st *raftfsm.State) {
+	s.FSM.Read(func(st *raftfsm.State) {
 		check(s.t, st.Ledger().Check())
 		if l := st.Ledger(); l.Minted() != s.in || l.Burned() != s.out {
 			s.t.Errorf("the farm has booked deposits of %v and payouts of %v, the bank %v and %v", l.Minted(), l.Burned(), s.in, s.out)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/money/bank"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -52,10 +53,10 @@ func TestUnclearPaymentsAreNamed(t *testing.T) {
 	loop := &Treasurer{Farm: as{w, TreasurerName}, Bank: b, Dir: t.TempDir()}
 	wantProblems(t, loop, "correct one of them", `no account "nobody"`)
 	b.payments = []bank.Payment{payment("a", "alice", 8)}
-	before := w.index
+	before := w.Index()
 	wantProblems(t, loop, "was booked as 1 credits for alice")
-	if has := w.own("alice").Available; has != int64(escrow.One) || w.index != before {
-		t.Errorf("alice has %d, and a booked reference has cost %d entries", has, w.index-before)
+	if has := w.own("alice").Available; has != int64(escrow.One) || w.Index() != before {
+		t.Errorf("alice has %d, and a booked reference has cost %d entries", has, w.Index()-before)
 	}
 }
 
@@ -66,7 +67,7 @@ func TestPaymentForAnUnknownNameSkipsItsLaterOwner(t *testing.T) {
 	started := func() *Treasurer { return &Treasurer{Farm: as{w, TreasurerName}, Bank: b, Dir: dir} }
 	wantProblems(t, started(), `no account "alcie"`, `no account "dana"`)
 	for _, name := range []string{"alcie", "dana"} {
-		_, err := as{w, name}.Do(t.Context(), build.TypeOpen, &build.Open{Key: public(name), Name: name})
+		_, err := as{w, name}.Do(t.Context(), build.TypeOpen, &build.Open{Key: fsmtest.Key(name).PublicPKIX(), Name: name})
 		check(t, err)
 	}
 	wantProblems(t, started(), `no account "alcie"`, "gavel account deposit dana 2 --reference 'b c'")
@@ -101,7 +102,7 @@ func TestSuccessorLeavesSentPayouts(t *testing.T) {
 	_, err := Spender{as{w, "alice"}, t.TempDir()}.Spend(t.Context(), build.Spend{}, func(Spent) error { return nil })
 	check(t, err)
 	wantProblems(t, loop)
-	_, err = as{w, "admin"}.Do(t.Context(), build.TypeTreasurer, &build.SetTreasurer{Key: public("bob")})
+	_, err = as{w, "admin"}.Do(t.Context(), build.TypeTreasurer, &build.SetTreasurer{Key: fsmtest.Key("bob").PublicPKIX()})
 	check(t, err)
 	if _, err := loop.Round(t.Context()); !errors.Is(err, ErrNotTreasurer) {
 		t.Errorf("the former treasurer's loop: %v", err)
@@ -118,8 +119,8 @@ func TestTwinTakesTheNextNumber(t *testing.T) {
 	wantProblems(t, &Treasurer{Farm: as{w, TreasurerName}, Bank: &fakeBank{payments: []bank.Payment{payment("a", "alice", 5)}}})
 	w.around = func(by string, m build.Command) (build.Outcome, error) {
 		w.around = nil
-		w.apply(w.sign(by, m.Type, m.Payload))
-		return w.apply(m), nil
+		w.Apply(w.Sign(fsmtest.Key(by), m.Type, m.Payload))
+		return w.Apply(m)[0], nil
 	}
 	sent, err := Spender{as{w, "alice"}, t.TempDir()}.Spend(t.Context(), build.Spend{To: idOf("bob"), Amount: 1}, func(Spent) error { return nil })
 	if has := w.own("bob").Available; err != nil || sent.Number != 2 || has != 2 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -19,7 +20,7 @@ import (
 
 func (w *world) does(code build.Code, by string, kind build.Type, payload wire.Record) {
 	w.t.Helper()
-	if out := w.apply(w.sign(by, kind, wire.Encode(payload))); out.Code != code {
+	if out := w.Apply(w.Command(fsmtest.Key(by), kind, payload))[0]; out.Code != code {
 		w.t.Fatalf("%v by %s: code %d (%s), want %d", kind, by, out.Code, out.Detail, code)
 	}
 }
@@ -39,14 +40,14 @@ func (w *world) dealt(c beacon.Ceremony) ([]byte, beacon.GroupKey) {
 
 // restore puts a snapshot back and recovers the farm. It returns the recovery's id.
 func (w *world) restore(snapshot []byte) build.ID {
-	check(w.t, w.fsm.Restore(bytes.NewReader(snapshot)))
+	check(w.t, w.FSM.Restore(bytes.NewReader(snapshot)))
 	var m build.Recover
 	var c beacon.Ceremony
-	w.fsm.Read(func(st *raftfsm.State) { m.Roster, c = st.NextRecovery() })
+	w.FSM.Read(func(st *raftfsm.State) { m.Roster, c = st.NextRecovery() })
 	r := &m.Roster
-	r.Members, r.Addresses = w.genesis.Coordinators, []build.Addresses{{}}
+	r.Members, r.Addresses = w.Genesis.Coordinators, []build.Addresses{{}}
 	m.Deal, r.GroupKey = w.dealt(c)
-	r.Endorsements = []build.Vouch{{Coordinator: idOf("admin"), Signature: ed25519.Sign(private("admin"), r.SigningBytes(c.Cluster))}}
+	r.Endorsements = []build.Vouch{{Coordinator: idOf("admin"), Signature: ed25519.Sign(fsmtest.Admin.Private(), r.SigningBytes(c.Cluster))}}
 	w.does(build.Done, "admin", build.TypeRecover, &m)
 	return r.ID(c.Cluster)
 }
@@ -55,13 +56,13 @@ func (w *world) restore(snapshot []byte) build.ID {
 // those was of credits that came after the backup.
 func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 	w := newWorld(t)
-	cluster, alice, bob := w.genesis.Digest(), idOf("alice"), idOf("bob")
+	cluster, alice, bob := w.Genesis.Digest(), idOf("alice"), idOf("bob")
 	deal, _ := w.dealt(beacon.Ceremony{Cluster: cluster, Members: 1})
 	w.does(build.Done, "c", build.TypeDeal, &build.Deal{Deal: deal})
 	w.does(build.Done, "c", build.TypeComplain, &build.Complain{})
 	w.does(build.Done, TreasurerName, build.TypeDeposit, &build.Deposit{Reference: "a", Account: alice, Amount: 100 * escrow.One})
 	w.does(build.Done, "alice", build.TypePayout, &build.Spend{Number: 1, Amount: 10 * escrow.One})
-	_, backup := w.fsm.Snapshot()
+	_, backup := w.FSM.Snapshot()
 	line := func(name string, number uint64, amount int) string {
 		return fmt.Sprintf("%s,%s,%d\n", build.PayoutReference((&build.Spend{Number: number}).Movement(cluster, idOf(name))), name, amount)
 	}
@@ -70,7 +71,7 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 	check(t, err)
 
 	m := &build.Reconcile{Recovery: w.restore(backup), Paid: paid}
-	w.restart()
+	w.Restart()
 	w.does(build.CodeWrongState, "alice", build.TypePayout, &build.Spend{Number: 2, Amount: 90 * escrow.One})
 	w.does(build.CodeWrongState, "alice", build.TypeTransfer, &build.Spend{Number: 2, To: bob, Amount: 90 * escrow.One})
 	w.does(build.CodeWrongState, "alice", build.TypePayoutStep, &build.PayoutStep{Account: alice, Number: 1, State: build.PayoutCancelled})
@@ -84,11 +85,11 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 	w.does(build.Done, TreasurerName, build.TypeReconcile, m)
 	m.Done = true
 	w.does(build.Done, TreasurerName, build.TypeReconcile, m)
-	w.restart()
+	w.Restart()
 	if a, b := w.own("alice"), w.own("bob"); a.Available != int64(70*escrow.One) || a.NextNumber != 4 || b.Available != 0 {
 		t.Errorf("alice has %v, bob %v", a, b)
 	}
-	w.fsm.Read(func(st *raftfsm.State) {
+	w.FSM.Read(func(st *raftfsm.State) {
 		if out := st.Ledger().Burned(); out != 35*escrow.One {
 			t.Errorf("%v credits have left, and the bank has paid 35", out)
 		}
@@ -101,7 +102,7 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 // Bob earned credits after the backup and was paid. Sam joined after it. Both once made all payouts wait.
 func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	w := newWorld(t)
-	cluster, alice, bob, sam := w.genesis.Digest(), idOf("alice"), idOf("bob"), idOf("sam")
+	cluster, alice, bob, sam := w.Genesis.Digest(), idOf("alice"), idOf("bob"), idOf("sam")
 	deal, _ := w.dealt(beacon.Ceremony{Cluster: cluster, Members: 1})
 	w.does(build.Done, "c", build.TypeDeal, &build.Deal{Deal: deal})
 	w.does(build.Done, "c", build.TypeComplain, &build.Complain{})
@@ -110,7 +111,7 @@ func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	}
 	deposit("a", alice, 100)
 	deposit("b", bob, 2)
-	_, backup := w.fsm.Snapshot()
+	_, backup := w.FSM.Snapshot()
 	accounts, _ := as{w, ""}.Accounts(t.Context())
 	table := func(name string, of build.ID) []byte {
 		return fmt.Appendf(nil, "reference,account,amount\n%s,bob,5\n%s,%s,7\n", referenceOf(cluster, bob, 1), referenceOf(cluster, of, 1), name)
@@ -123,7 +124,7 @@ func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	m := &build.ReconcileAll{Reconcile: build.Reconcile{Recovery: w.restore(backup), Paid: paid}, Strangers: strangers}
 	owes := func(want string) {
 		t.Helper()
-		w.restart()
+		w.Restart()
 		got := ""
 		for _, o := range w.own(TreasurerName).Overpaid {
 			got += fmt.Sprintf("%s %s;", o.Name, escrow.Credits(o.Owed))
@@ -150,8 +151,8 @@ func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	deposit("b2", bob, 3)
 	w.does(build.Done, "bob", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
 
-	w.does(build.CodeExists, "namesake", build.TypeOpen, &build.Open{Key: public("namesake"), Name: "sam"})
-	w.does(build.Done, "sam", build.TypeOpen, &build.Open{Key: public("sam"), Name: "sam"})
+	w.does(build.CodeExists, "namesake", build.TypeOpen, &build.Open{Key: fsmtest.Key("namesake").PublicPKIX(), Name: "sam"})
+	w.does(build.Done, "sam", build.TypeOpen, &build.Open{Key: fsmtest.Key("sam").PublicPKIX(), Name: "sam"})
 	deposit("s", sam, 50)
 	owes("")
 	if own := w.own("sam"); own.Available != int64(43*escrow.One) || own.NextNumber != 2 {
@@ -159,7 +160,7 @@ func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	}
 	w.does(build.CodeWrongState, "sam", build.TypePayout, &build.Spend{Number: 1, Amount: escrow.One}) // the bank has paid that reference
 	w.does(build.Done, "sam", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
-	w.fsm.Read(func(st *raftfsm.State) {
+	w.FSM.Read(func(st *raftfsm.State) {
 		if out := st.Ledger().Burned(); out != 12*escrow.One {
 			t.Errorf("%v credits have left, and the bank has paid 12", out)
 		}

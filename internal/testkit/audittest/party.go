@@ -2,12 +2,10 @@ package audittest
 
 import (
 	"crypto/ed25519"
-	"crypto/sha256"
-	"crypto/x509"
 	"fmt"
 
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
-	"gavel/raftfsm/build"
 )
 
 // Party is somebody with a signing key.
@@ -20,13 +18,8 @@ type Party struct {
 
 // newParty makes the same key for the same name at every run.
 func newParty(name string) *Party {
-	seed := sha256.Sum256([]byte("audittest " + name))
-	private := ed25519.NewKeyFromSeed(seed[:])
-	pkix, err := x509.MarshalPKIXPublicKey(private.Public())
-	if err != nil {
-		panic(fmt.Sprintf("audittest: %v", err)) // an Ed25519 key has an encoding
-	}
-	return &Party{Name: name, ID: build.AccountID(pkix), PKIX: pkix, private: private}
+	k := fsmtest.Key("audittest " + name)
+	return &Party{Name: name, ID: k.ID(), PKIX: k.PublicPKIX(), private: k.Private()}
 }
 
 // Sign is the party's signature over msg.

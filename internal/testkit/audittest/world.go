@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
@@ -160,16 +161,9 @@ func (w *World) found(name string, simulated bool, bidders int, unbondMillis int
 	}
 	for _, k := range w.workers {
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: k.PKIX, Name: k.Name, Role: escrow.Worker})
-		at := slices.IndexFunc(g.Operators, func(a build.Admit) bool { return a.Operator == k.operator })
-		if at < 0 {
-			g.Operators = append(g.Operators, build.Admit{Operator: k.operator})
-			at = len(g.Operators) - 1
-		}
-		g.Operators[at].Members = append(g.Operators[at].Members, build.Member{Account: k.ID, Machine: k.machine})
-		g.Operators[at].SortMembers()
+		fsmtest.Admit(g, k.ID, k.operator, k.machine)
 		w.byID[k.ID] = k.Party
 	}
-	slices.SortFunc(g.Operators, func(a, b build.Admit) int { return cmp.Compare(a.Operator, b.Operator) })
 	for _, p := range append(append([]*Party{w.Admin}, w.Coordinators...), w.Requesters...) {
 		w.byID[p.ID] = p
 	}
