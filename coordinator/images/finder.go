@@ -17,9 +17,9 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// This part of the package resolves the image name that a client gives to one of the farm's images. It pulls missing
-// images, but only from registries that the admin allows. It never unpacks an image. A digest resolves only to the
-// image that the digested bytes refer to. Clients that wait for the same image share one pull per coordinator.
+// A Finder resolves the image name that a client gives to one of the farm's images. It pulls missing images, but only
+// from registries that the admin allows. It never unpacks an image. A digest resolves only to the image that the
+// digested bytes refer to. Clients that wait for the same image share one pull per coordinator.
 
 // FinderConfig holds the arguments of New.
 type FinderConfig struct {

@@ -19,9 +19,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package implements direct answers. It sends a short action straight to an idle worker of a private
-// pool, without Raft, and receives the worker's signed result. The pipeline records the answer, and afterwards submits
-// the action with that worker as its builder. A worker whose answer was refuted is not asked again for a day.
+// The files direct_*.go implement direct answers. The coordinator sends a short action straight to an idle worker of a
+// private pool, without Raft, and receives the worker's signed result. The pipeline records the answer, and afterwards
+// submits the action with that worker as its builder. A worker whose answer was refuted is not asked again for a day.
 
 // Direct implements the gRPC service Direct. It tracks the workers that are connected to this coordinator to give
 // direct answers.

@@ -21,10 +21,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package reduces the requests to an S3 bucket, because each request costs money. The local database
-// has a row for each blob whose use was recently recorded in the bucket. No sweep may remove such a blob yet, so it is
-// known to be present without a request. The rows are only a cache. Only the bucket's own times decide what a sweep may
-// remove, so a restore, a join or a lost database loses no blob.
+// A BucketStore reduces the requests to an S3 bucket, because each request costs money. The local database has a row
+// for each blob whose use was recently recorded in the bucket. No sweep may remove such a blob yet, so it is known to
+// be present without a request. The rows are only a cache. Only the bucket's own times decide what a sweep may remove,
+// so a restore, a join or a lost database loses no blob.
 
 const (
 	// NoUses is the value to pass as recordUse to s3.Open. With it, the bucket never updates last-use times by itself, but

@@ -22,10 +22,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This part of the package tracks the farm's retention periods: how long blobs, proofs and logs are kept. It deletes
-// nothing. Under build.RuleRetention it copies the periods from the farm state. Under older rules, each coordinator
-// merges the other coordinators' settings into a record of its own. The record is stored in the store's database, so it
-// is available after a start or a restore before Raft runs. A copy in a file survives the loss of the database.
+// A Keeper tracks the farm's retention periods: how long blobs, proofs and logs are kept. It deletes nothing. Under
+// build.RuleRetention it copies the periods from the farm state. Under older rules, each coordinator merges the other
+// coordinators' settings into a record of its own. The record is stored in the store's database, so it is available
+// after a start or a restore before Raft runs. A copy in a file survives the loss of the database.
 
 // rowKey is the only key of kv.Retention. The row's content is a build.Retention, and its time is Periods.Shortened.
 var rowKey = []byte("farm")

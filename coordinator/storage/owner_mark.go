@@ -9,9 +9,9 @@ import (
 	"gavel/internal/base/shortid"
 )
 
-// This part of the package records which farm owns a store, so that no farm deletes the files of another. The record is
-// the file owner.json, in a store's directory or below a bucket's prefix. A new farm refuses a store that another farm
-// has marked or filled, and the package never takes a store from its owner unless the admin asks for that.
+// A mark records which farm owns a store, so that no farm deletes the files of another. The mark is the file
+// owner.json, in a store's directory or below a bucket's prefix. A new farm refuses a store that another farm has
+// marked or filled. A store changes its owner only if the admin asks for that.
 
 const (
 	// MarkName is the name of the mark's file or object.

@@ -18,9 +18,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This part of the package answers a developer's first questions about a build, for the web pages, the terminal and
-// JSON. It gives two separate answers. The Outcome says whether the command worked. The Trust says how well other
-// machines checked the result. It never calls a build passed unless it has seen that every command succeeded.
+// An Overview answers a developer's first questions about a build, for the web pages, the terminal and JSON. It gives
+// two separate answers. The Outcome says whether the command worked. The Trust says how well other machines checked the
+// result. A build is shown as passed only if every command is known to have succeeded.
 
 // Outcome says whether a build's command succeeded. The colour in which a build is shown depends only on its Outcome.
 type Outcome string

@@ -8,9 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package describes in words whether a pool can build, and how a pool of a given size resolves
-// differing results. It also reports whether absent workers are worth waiting for, and which architecture a pool has.
-// It never decides a build itself. Commands and pages use the same texts.
+// The files poolsize*.go describe whether a pool can build, and how a pool of a given size resolves differing results.
+// They also report whether absent workers are worth waiting for, and which architecture a pool has.
 
 // UsualValidators is how many validators a build has unless its requester asks for others.
 const UsualValidators = 2

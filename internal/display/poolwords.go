@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This part of the package formats a pool's rules, settings and outcomes as text. It makes no decisions and never calls
-// a farm. The terminal and the web pages use the same lines, which begin in lower case and have no full stop.
+// The files poolwords*.go format a pool's rules, settings and outcomes as text. Each line begins in lower case and has
+// no full stop.
 
 // Rate returns lines that describe how a rate pool bills and limits a run. It returns nil for other kinds of pools.
 func Rate(p *build.Pool) []string {

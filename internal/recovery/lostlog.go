@@ -8,9 +8,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// This part of the package compares the state that a recovery keeps with a newer export of the farm's log. It lists the
-// lost changes that took access away or withdrew a result, with the commands that repeat them. It writes no file and
-// runs no command, and it uses nothing of an export that fails its audit.
+// CompareLog compares the state that a recovery keeps with a newer export of the farm's log. It lists the lost changes
+// that took access away or withdrew a result, with the commands that repeat them. It writes no file and runs no
+// command, and it uses nothing of an export that fails its audit.
 
 // Kept is the history that a recovery keeps.
 type Kept struct {

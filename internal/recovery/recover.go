@@ -28,9 +28,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// This part of the package recovers a farm from a single coordinator, using that coordinator's directory or a backup.
-// It works on the files of a stopped node, and appends one Raft entry that the admin has signed. It changes nothing
-// unless the farm state accepts that entry, and it never removes history from the node.
+// This file recovers a farm from a single coordinator, using that coordinator's directory or a backup. It works on the
+// files of a stopped node, and appends one Raft entry that the admin has signed. It changes nothing unless the farm
+// state accepts that entry, and it never removes history from the node.
 
 // Survivor is a stopped coordinator, with the farm state at the end of its log.
 type Survivor struct {

@@ -16,11 +16,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This part of the package edits the key list of each operator, which names the keys that may act for that operator. It
-// also tells admins and new users what it means for them to be on such a list, and reports what still gives access
-// after a key was dropped, revoked or replaced.
+// The files admit*.go edit each operator's key list, which names the keys that may act for that operator. They also
+// explain such a list to admins and new users, and report what still gives access after a key was dropped, revoked or
+// replaced.
 //
-// It never decides who is a member of the farm, but asks a coordinator. It never takes a registered worker off a list,
+// gavel account admit asks a coordinator who is a member of the farm. It never takes a registered worker off a list,
 // because that worker would go on building and then fail to restart.
 
 // snapshot holds the farm's accounts and workers and the operators' key lists, as read at one time with the admin's key.

@@ -17,8 +17,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package has the farm rebuild the weak steps of a file, which are the insufficiently verified ones,
-// and compares the results. It submits only actions on which the file depends. It uploads a local file only if a step
+// A step is weak if it is insufficiently verified. gavel confirm asks the farm to rebuild the weak steps of an output,
+// and compares the results. It submits only actions on which the output depends. It uploads a local file only if a step
 // has that file's digest among its inputs.
 
 // atOnce limits how many steps are rebuilt concurrently. It is large enough to fill several shifts, the builds that

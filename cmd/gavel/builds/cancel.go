@@ -228,9 +228,6 @@ func shortName(name string) string {
 	return name
 }
 
-// This part of the package explains why the farm refuses to cancel a build, and when that build will end. It never
-// changes a farm. Its error has the same exit status as the farm's refusal.
-
 // UncancelledError says why a build cannot be cancelled in its state, and when it will end.
 type UncancelledError struct {
 	refusal   error // the farm's

@@ -19,9 +19,9 @@ import (
 	"gavel/internal/release/verifying"
 )
 
-// This part of the package implements gavel diff --release, which traces the files of a published package to a commit.
-// It first compares the files with the commit, which works on every operating system. It builds only if some files
-// remain unexplained. It never passes content from a published file to a job.
+// gavel diff --release traces the files of a published package to a commit. It first compares the files with the
+// commit, which works on every operating system. It builds only if some files remain unexplained. It never passes
+// content from a published file to a job.
 
 // ReleaseBuilder runs the jobs that could produce the files that are still unexplained, and adds the jobs' outputs to l as
 // candidates. jobFile and imageSource may be empty.

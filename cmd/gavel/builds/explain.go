@@ -28,8 +28,8 @@ import (
 	"gavel/internal/logins"
 )
 
-// This part of the package implements gavel explain, and the form of gavel diff that compares two builds. It parses
-// their arguments and prints their results. It never changes a farm, and shows only data that the user's key may read.
+// The files explain*.go hold gavel explain, and the form of gavel diff that compares two builds. Neither command
+// changes a farm. Both show only data that the user's key may read.
 
 // shownChanges limits the changes printed for one cause, so that the cause fits in a third of a screen. The JSON output
 // has more.

@@ -13,9 +13,8 @@ import (
 	"gavel/internal/base/recoveryids"
 )
 
-// This part of the package has the commands for recovering a farm after a serious loss: backup, restore, cluster
-// recover, cluster accept and keys vouch. It defines their flags and output, and starts no node. No command sends a
-// coordinator's own keys or the admin's key anywhere, unless a flag asks for it.
+// gavel cluster accept is one of the commands that recover a farm, with backup, restore, cluster recover and keys
+// vouch. None of them sends a coordinator's own keys or the admin's key anywhere, unless a flag asks for it.
 
 // acceptCommand returns the command gavel cluster accept.
 func acceptCommand() *cobra.Command {

@@ -12,9 +12,9 @@ import (
 	"gavel/internal/farmdir"
 )
 
-// This part of the package keeps --farm the only flag that selects a farm. It adds that flag to the commands that work
-// on a farm's directory. If a user names a farm in a wrong way, it adds a hint about --farm to the error, without
-// changing the exit status. It never connects to a farm.
+// --farm is the only flag that selects a farm. This file adds it to the commands that work on a farm's directory. If a
+// user names a farm in a wrong way, farmflag_mixups.go adds a hint about --farm to the error, without changing the exit
+// status. Neither file connects to a farm.
 
 // DefaultFarm is the farm's directory if neither --farm nor $GAVEL_FARM names one. farmdir.Named looks there too.
 const DefaultFarm = "farm"

@@ -14,8 +14,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package reports which workers get no builds from a pool, or would get none, because they lack the
-// pool's sandbox profile.
+// This file reports which workers get no builds from a pool, or would get none, because they lack the pool's sandbox
+// profile.
 
 // SayLeftOut prints each reason why workers get no builds, with the names of those workers.
 func SayLeftOut(term *cli.Terminal, workers []*client.Worker) {

@@ -6,9 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// This part of the package shows builds in a terminal or a CI job's log: the command's output, the closing summary, and
-// the flags for verbosity. It takes a build's outcome and trust badge from package display. Of the control sequences in
-// a build's output, only colours reach a terminal, and they are reset at the end of each line.
+// This file filters a build's output. Of its control sequences, only colours reach a terminal, and they are reset at
+// the end of each line.
 
 const (
 	// maxLineBytes bounds the memory for a line. A longer line is broken.

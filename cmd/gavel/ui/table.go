@@ -11,9 +11,9 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// This part of the package prints the lists of all commands. On a terminal it fits them to the width. In a pipe it
-// prints one line for each row, and never cuts, wraps, colours or omits anything, because scripts read the fields. It
-// neutralises control characters in both cases.
+// A Table prints the lists of all commands. On a terminal it fits them to the width. In a pipe it prints one line for
+// each row, and never cuts, wraps, colours or omits anything, because scripts read the fields. It neutralises control
+// characters in both cases.
 
 // Column is a column's heading, and says how the column is fitted to a terminal.
 type Column struct {

@@ -22,8 +22,8 @@ import (
 	"gavel/internal/node/supervisor"
 )
 
-// This part of the package has gavel down, which stops a farm of gavel up. It never takes a process id from a file,
-// because that id may belong to another process by now. It signals only the process that holds the farm's lock.
+// gavel down stops a farm of gavel up. It never takes a process id from a file, because that id may belong to another
+// process by now. It signals only the process that holds the farm's lock.
 
 const (
 	// maxWait limits how long gavel down waits for the farm to stop. gavel up kills its nodes after 5 s, but a node may

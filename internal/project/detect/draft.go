@@ -7,8 +7,8 @@ import (
 	"gavel/internal/project/jobfile"
 )
 
-// This part of the package turns a project, as Look has detected it, into the jobs of a gavel.toml. gavel init writes
-// these jobs, and gavel rebuild runs them for a tag that has no such file. It contacts no farm.
+// This file turns a project, as Look has detected it, into the jobs of a gavel.toml. gavel init writes these jobs, and
+// gavel rebuild runs them for a tag that has no such file.
 
 // DraftJobs returns the jobs of a project, and the names of those whose outputs it publishes. image may be "".
 func DraftJobs(p *Project, image string) (jobs []*jobfile.Draft, released []string) {

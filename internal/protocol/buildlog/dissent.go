@@ -10,9 +10,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This part of the package names the logs and reports that the farm keeps if the runs of a build have different
-// results, and chooses the run that explains a red build (docs/spec/PROTOCOL.md, section 11). It sends and fetches
-// nothing. Only one worker vouches for a log or a report, so neither changes a verdict or an exit status.
+// This file names the logs and reports that the farm keeps if the runs of a build have different results. It also
+// chooses the run that explains a red build (docs/spec/PROTOCOL.md, section 11). Only one worker vouches for a log or a
+// report, so neither changes a verdict or an exit status.
 
 // Run is one run of a build whose worker has revealed a result.
 type Run struct {

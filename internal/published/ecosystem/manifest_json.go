@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// This part of the package has the code that the checks for crates and for npm packages share. It decodes JSON
-// strictly, compares decoded manifests, and finds the directory of a commit that a package claims to come from.
+// The checks for crates and for npm packages share the files manifest_*.go. These files decode JSON strictly, compare
+// decoded manifests, and find the directory of a commit that a package claims to come from.
 
 // maxDepth limits the recursion. Real manifests have fewer than ten levels.
 const maxDepth = 64

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// This part of the package has the rules by which a package passes only as the whole of what it is named, as far as all
-// ecosystems share them. It never reads a package's members. It says which files a package may lack, and whether a
-// directory of the commit may stand behind a file's name.
+// A package passes only if it is complete, and is the package that its name claims. This file holds the rules for that
+// which all ecosystems share. They never read a package's members. They say which files a package may lack, and whether
+// a directory of the commit may stand behind a file's name.
 
 // maxNames limits the files that one verdict names. The report's list of left-out files has all of them.
 const maxNames = 20
