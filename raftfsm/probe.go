@@ -133,12 +133,6 @@ func (p *Probe) Cached(requester ID, t *build.Terms) bool {
 	return hit
 }
 
-// Lease returns the assignment of an active attempt.
-func (p *Probe) Lease(b *build.Build, a *build.Attempt) Lease { return p.state.lease(b, a) }
-
-// Transcript returns the encoded transcript of a settled build.
-func (p *Probe) Transcript(b *build.Build) []byte { return p.state.transcript(b).Bytes }
-
 // InTurns returns waiting builds in the order in which their accounts are served.
 func (p *Probe) InTurns(pool *build.Pool, waiting []*build.Build) []*build.Build {
 	return p.state.inTurns(pool, waiting)
@@ -148,17 +142,6 @@ func (p *Probe) InTurns(pool *build.Pool, waiting []*build.Build) []*build.Build
 func (p *Probe) OriginalPool(name string) *build.Pool {
 	pool, _ := p.state.markets.originalPool(name)
 	return pool
-}
-
-// LaterKeys returns the new keys of each account that has changed its key.
-func (p *Probe) LaterKeys() map[ID][][]byte {
-	keys := map[ID][][]byte{}
-	for _, id := range wire.SortedKeys(p.state.keyrings.rings, wire.Compare32) {
-		for _, e := range p.state.KeyEvents(id) {
-			keys[id] = append(keys[id], e.NewKey)
-		}
-	}
-	return keys
 }
 
 // Holding counts the workers that hold a place of an invitation.

@@ -35,7 +35,7 @@ func (f *farm) judged(a Applied) {
 		cert := build.Certificate{Transcripts: []ID{of.Digest}}
 		cert.Signature = f.groupSign(claim.GroupKey, beacon.Message(g.Digest(), build.PurposeCertificate, build.CertificateSubject(cert.Transcripts), 0))
 		report, err := transcript.Judge(of.Bytes, of.Digest, cert, transcript.Trust{
-			GroupKeys: groupKeys, Cluster: g.Digest(), Defer: true, Keys: f.probe().LaterKeys(),
+			GroupKeys: groupKeys, Cluster: g.Digest(), Defer: true, Keys: f.laterKeys(),
 			Challenged: func(transcript ID) (build.Claim, bool) { m, ok := f.claims[transcript]; return m, ok },
 			Founding:   &transcript.Founding{Simulated: g.Simulated, Params: g.Params, Coordinators: g.Coordinators, Pools: pools, Rosters: f.state().Rosters()},
 		})
@@ -63,4 +63,15 @@ func (f *farm) judged(a Applied) {
 			}
 		}
 	}
+}
+
+// laterKeys returns the new keys of each account that has changed its key.
+func (f *farm) laterKeys() map[ID][][]byte {
+	keys := map[ID][][]byte{}
+	for _, a := range f.state().Accounts() {
+		for _, e := range f.state().KeyEvents(a.ID) {
+			keys[a.ID] = append(keys[a.ID], e.NewKey)
+		}
+	}
+	return keys
 }

@@ -52,7 +52,9 @@ func (f *farm) runRows(id ID, of func(a *build.Attempt, l Lease) string) (delive
 			if !a.Active() {
 				continue
 			}
-			w, l := f.workerIndex(a.Worker), f.probe().Lease(f.build(id), &a)
+			w := f.workerIndex(a.Worker)
+			assigned := f.state().Assignments(a.Worker).Leases
+			l := assigned[slices.IndexFunc(assigned, func(l Lease) bool { return l.Lease == a.Lease(id) })]
 			f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: l.Lease}))
 			run := of(&a, l)
 			var leftOut build.RowPlan

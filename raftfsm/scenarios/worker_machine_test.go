@@ -3,6 +3,7 @@ package scenarios
 import (
 	"testing"
 
+	. "gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -21,9 +22,14 @@ func TestTranscriptsHaveHosts(t *testing.T) {
 	f.must(earlier) // answered as it was, and without effect
 	f.must(name(1, 0))
 	f.refused(build.CodeNotAllowed, f.command(f.requesters[0], build.TypeHost, &build.NameHost{Host: 7}))
-	b, _ := f.playKinds(func(int) string { return "same" }) // it restores a replica from a snapshot
 	var got build.Transcript
-	check(t, wire.Decode(f.probe().Transcript(b), &got))
+	f.replicas[0].observe = func(a Applied) {
+		f.judged(a)
+		for _, of := range a.Transcripts {
+			check(t, wire.Decode(of.Bytes, &got))
+		}
+	}
+	b, _ := f.playKinds(func(int) string { return "same" }) // it restores a replica from a snapshot
 	if b.Verdict != build.Agreed || len(got.Parties) < 4 {
 		t.Fatalf("the verdict is %v, with %d parties", b.Verdict, len(got.Parties))
 	}
