@@ -19,7 +19,6 @@ type LRU[K comparable, V any] interface {
 	Remove(K) (present bool)
 	GetOldest() (K, V, bool)
 	RemoveOldest() (K, V, bool)
-	Keys() []K   // the oldest first
 	Values() []V // the oldest first
 	Len() int
 	Purge()

@@ -54,9 +54,6 @@ func PeriodRange(first, last uint8) string {
 	return fmt.Sprintf("periods %d to %d", first, last)
 }
 
-// FarmSeconds formats a farm time in seconds, such as "1.5 s".
-func FarmSeconds(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) }
-
 // Lasting formats a duration without trailing zero units, such as "2h" for 2h0m0s. A very long duration is given in
 // days.
 func Lasting(d time.Duration) string {
