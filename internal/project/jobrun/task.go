@@ -124,7 +124,8 @@ func (t *Task) Download(ctx context.Context, dir string) error {
 // Cached reports whether the task's result came from the cache.
 func (t *Task) Cached() bool { return t.Report != nil && t.Report.Reused }
 
-// Warning returns the text that qualifies a task's success, because its reports show no test that ran. It is "" for other tasks.
+// Warning returns the text that qualifies a task's success, because its reports show no test that ran.
+// It is "" for other tasks.
 func (t *Task) Warning() string {
 	if t.State != Passed || t.Report == nil {
 		return ""
