@@ -27,6 +27,7 @@ type participants struct {
 	loans     map[ID]*loan // by worker: what the worker owes the sponsor that provided its stake
 	kinds     map[ID]*machineKind
 	hosts     map[ID]*workerHost
+	rates     map[ID]*statedRate
 	penalties map[ID]*penalty
 
 	incurred []escrow.Booking // the debts of the current entry; not encoded
@@ -94,6 +95,8 @@ func (ps *participants) record(k recordKey) wire.Record {
 		return recordIn(ps.kinds, k.id)
 	case kindHost:
 		return recordIn(ps.hosts, k.id)
+	case kindRate:
+		return recordIn(ps.rates, k.id)
 	case kindPenalty:
 		return recordIn(ps.penalties, k.id)
 	case kindLoan:
@@ -140,6 +143,9 @@ func (ps *participants) rebuild() {
 	}
 	for id := range ps.hosts {
 		ps.touch(kindHost, id)
+	}
+	for id := range ps.rates {
+		ps.touch(kindRate, id)
 	}
 	for id := range ps.penalties {
 		ps.touch(kindPenalty, id)

@@ -49,6 +49,19 @@ func (s *State) PoolOf(b *build.Build) *build.Pool {
 	return b.Prices.In(made)
 }
 
+// SpotRate returns what a spot pool pays the validators of a new build for a core-second. It is 0 for other pools, and
+// before build.RuleSpotRate.
+func (s *State) SpotRate(pool *build.Pool) escrow.Credits {
+	return s.markets.changesOf(pool.Name).Prices.SpotRateIn(pool, s.Rules())
+}
+
+// pricesOf returns a pool's current prices, without the rate of its ceiling.
+func (s *State) pricesOf(pool *build.Pool) build.Prices {
+	prices := s.genesis.Params.Prices(pool)
+	prices.SpotRate = s.markets.changesOf(pool.Name).Prices.SpotRate
+	return prices
+}
+
 // PoolStanding reports whether the admin has closed a pool, and whether the admin has made it the default pool.
 func (s *State) PoolStanding(name string) (closed, chosen bool) {
 	x := s.markets.changesOf(name)
@@ -66,7 +79,7 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 	prices, ceilingRate := m.Prices, escrow.Credits(0)
 	if pool.Lane == build.LaneSpot && s.Rules().Has(build.RuleSizedCeiling) {
 		ceilingRate = cmp.Or(prices.ValidatorRate, x.Prices.ValidatorRate) // 0 keeps the rate, because older programs send 0
-		prices.ValidatorRate = 0
+		prices.ValidatorRate, prices.SpotRate = 0, 0
 	}
 	switch err := m.Prices.In(pool).Validate(); {
 	case m.Close && m.Open:
@@ -88,7 +101,8 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 		}
 		s.chooseProfile(pool, m.Profile, true)
 	}
-	if old := params.Prices(pool); prices.Set && prices != old {
+	prices.SpotRate = cmp.Or(m.Prices.SpotRate, x.Prices.SpotRate)
+	if old := s.pricesOf(pool); prices.Set && prices != old {
 		x.Prices, x.Ceilings = prices, s.orders.ceilings(x.Ceilings, old)
 	}
 	if prices.Set && ceilingRate > 0 {

@@ -43,7 +43,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.participants = participants{
 		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs, attendance: &s.attendance, books: &s.books,
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
-		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, penalties: map[ID]*penalty{},
+		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, rates: map[ID]*statedRate{}, penalties: map[ID]*penalty{},
 	}
 	s.attendance = attendance{basis: b, participants: &s.participants, keyrings: &s.keyrings, byWorker: map[ID]*Presence{}, reusable: map[ID]*build.Reusable{}}
 	s.keyrings = keyrings{basis: b, membership: &s.membership, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}

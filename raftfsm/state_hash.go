@@ -55,6 +55,7 @@ const (
 	kindPoolChange  recordKind = 64
 	kindSandbox     recordKind = 65
 	kindProfile     recordKind = 66
+	kindRate        recordKind = 67
 )
 
 // recordKey identifies a record in the state tree. A market is stored as several records, whose keys
@@ -155,7 +156,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = head{s}
 	case kindBalance, kindTransfer:
 		r = ledgerRecord(s.ledger, k)
-	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost, kindPenalty:
+	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost, kindPenalty, kindRate:
 		r = s.participants.record(k)
 	case kindPresence, kindReusable:
 		r = s.attendance.record(k)

@@ -135,6 +135,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleOneProfile) {
 		s.profiles.codeAll(c)
 	}
+	if s.Rules().Has(build.RuleSpotRate) {
+		s.participants.codeRates(c)
+	}
 	if s.Rules().Has(build.RuleRetention) { // its end is optional, so it stays last
 		s.retention.codeAll(c)
 	}

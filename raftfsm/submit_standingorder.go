@@ -262,10 +262,10 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 		to = pool // t.Pool does not exist; checkSubmit reports that below
 	}
 	params, ceiling := &s.genesis.Params, s.markets.changesOf(to.Name).Ceilings[o.ID]
-	if ceiling.Set && params.Prices(to).Above(ceiling) {
+	if ceiling.Set && s.pricesOf(to).Above(ceiling) {
 		return build.Refuse(build.CodeNotAllowed, "the fees of pool %s have risen since the token was made: see gavel pool show %[1]s, and make a new token with gavel keys token", to.Name)
 	}
-	if err := o.Covers(t, params, s.markets.changesOf(pool.Name).Ceilings[o.ID].In(pool), ceiling.In(to), &table); err != nil {
+	if err := o.Covers(t, params, s.markets.changesOf(pool.Name).Ceilings[o.ID].In(pool), ceiling.In(to), &table, s.SpotRate(to)); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {

@@ -237,6 +237,7 @@ func (ps *participants) deregister(id ID) {
 	delete(ps.kinds, id)
 	delete(ps.hosts, id)
 	delete(ps.penalties, id)
+	ps.setRate(id, 0)
 	for _, kind := range []recordKind{kindWorker, kindLimit, kindMachine, kindHost, kindPenalty} {
 		ps.touch(kind, id)
 	}

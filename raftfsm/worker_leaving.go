@@ -52,6 +52,7 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 	if out.Code == build.Done {
 		s.attendance.markPresent(id, true)
 		s.profiles.state(id, m.Sandbox)
+		s.participants.setRate(id, m.Rate)
 		s.adaptPoolProfiles(false)
 	}
 	return out

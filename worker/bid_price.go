@@ -143,6 +143,16 @@ func (c *Config) rate() *escrow.Credits {
 	return nil
 }
 
+// rateToState returns the rate that the worker registers, so that a spot pool does not draw it as a validator for less.
+// That is 0 while every spot pool pays enough, because the rate would give the worker's sealed bids away.
+func (w *worker) rateToState() escrow.Credits {
+	paid := escrow.Credits(w.latest.Load().GetLowestSpotRate())
+	if own := w.config.rate(); own != nil && paid > 0 && *own > paid {
+		return *own
+	}
+	return 0
+}
+
 func (c *Config) validateRate() error {
 	if c.MachineCost == nil {
 		return nil

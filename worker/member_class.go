@@ -103,6 +103,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	if states {
 		m.Sandbox = display.SandboxUnder(w.rules(), w.sandbox)
 		m.Sandbox.Room = w.roomToState()
+		m.Rate = w.rateToState()
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
 	if shortOfFunds(err) {
@@ -113,6 +114,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	if err == nil {
 		w.declared, w.declarations, w.withdrawn, w.stated = class, w.declarations+1, false, states
 		w.statement = m.Sandbox
+		w.statedRate = m.Rate
 		return nil
 	}
 	if !refused(err) {

@@ -133,16 +133,17 @@ func (w *worker) watchRoots(ctx context.Context) {
 // A worker states its sandbox profiles in its registration, which each process sends before its first commitment.
 // So the farm never judges a result by what an earlier program has stated.
 
-// mustReportSandbox reports whether the farm's rules require the worker's sandbox profiles and size limits, and this process
-// has not sent the current ones.
+// mustReportSandbox reports whether the farm's rules require the worker's sandbox profiles, size limits or rate, and
+// this process has not sent the current ones.
 func (w *worker) mustReportSandbox() bool {
 	asked := w.rules().Has(build.RuleOneProfile)
 	room := w.roomToState()
 	given := display.SandboxUnder(w.rules(), w.sandbox).Profiles
+	rate := w.rateToState()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stated = w.stated && asked // a recovery may take the farm back to older rules
-	return asked && (!w.stated || w.statement.Room != room || !slices.Equal(w.statement.Profiles, given))
+	return asked && (!w.stated || w.statement.Room != room || w.statedRate != rate || !slices.Equal(w.statement.Profiles, given))
 }
 
 // logLeftOut logs a warning for each new reason why the farm gives this worker no work. It logs nothing until the farm

@@ -79,8 +79,9 @@ type worker struct {
 	declared     string        // the class that the farm has on record; "" if unknown
 	stated       bool          // the farm has this process's sandbox profiles
 	stakeState   stakeState
-	statement    build.Sandbox // what this process has last stated
-	declarations uint64        // how many times this process has declared a class
+	statement    build.Sandbox  // what this process has last stated
+	statedRate   escrow.Credits // likewise
+	declarations uint64         // how many times this process has declared a class
 }
 
 // nudge wakes the worker's main loop, so that it checks for work.

@@ -15,7 +15,15 @@ import (
 // It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
 // cheap enough.
 func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credits) bool {
-	if d.order.MaxPrice != nil || d.order.Budget != nil || d.terms.Budget+d.terms.Priority <= balance {
+	if d.order.Budget != nil || d.terms.Budget+d.terms.Priority <= balance {
+		return false
+	}
+	if budget := balance - d.terms.Priority; budget >= d.leastBudget() {
+		f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so the validators may not be paid for all of their time", balance, d.terms.Budget, d.pool.Name)
+		d.terms.Budget = budget
+		return true
+	}
+	if d.order.MaxPrice != nil {
 		return false
 	}
 	fitted := *d
@@ -59,8 +67,15 @@ func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 		steps := sort.Search(int(firstGuess/buildterms.ShortGuess), func(i int) bool { e.Millis = int64(i+1) * step; return fits() == nil })
 		e.Millis = int64(max(1, steps)) * step
 	case d.rules.Lane.Auctions():
-		price := balance - d.terms.Priority - (d.terms.Budget - d.terms.Reserve)
+		price := balance - d.terms.Priority - (d.leastBudget() - d.terms.Reserve)
 		o.MaxPrice = new(min(d.terms.Reserve, max(1, price, buildsize.Params(d.info).In(d.rules).ValidatorFee)))
+		o.Budget = new(max(d.leastBudget()-d.terms.Reserve+*o.MaxPrice, d.terms.RiskBudget()))
 	}
 	return fits()
+}
+
+// leastBudget returns the lowest budget that pays the draft's maximum price and all flat fees, and covers its value at
+// risk. The default budget of a spot pool may be higher, because it also pays the validators' time.
+func (d *draft) leastBudget() escrow.Credits {
+	return max(d.rules.LeastBudget(buildsize.Params(d.info), d.terms), d.terms.RiskBudget())
 }

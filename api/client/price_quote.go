@@ -36,7 +36,7 @@ type Quote struct {
 	// PriceKnown is false if there is no price to estimate from: the pool has had no paid build, or no worker has
 	// offered a price yet. Builder is then the maximum payment to a builder.
 	PriceKnown bool `json:"price_known"`
-	// Rate and ValidatorRate are prices per core-second in a rate pool.
+	// Rate and ValidatorRate are prices per core-second in a rate pool. A spot pool has only ValidatorRate.
 	Rate          int64 `json:"rate,omitempty"`
 	ValidatorRate int64 `json:"validator_rate,omitempty"`
 
@@ -189,13 +189,19 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker,
 	if d.rules.Lane.Auctions() {
 		q.Fees = int64(params.AuctioneerFee)
 	}
-	runs := int64(t.Validators)
-	if t.Vary != 0 {
-		runs *= 2
+	rate := escrow.Credits(d.pool.SpotRate)
+	q.ValidatorRate = int64(rate)
+	// runPay is what one run of a validator earns, if the budget has enough left.
+	runPay := func(millis int64) escrow.Credits {
+		return max(params.ValidatorFee*escrow.Credits(max(1, (millis+feeMillis-1)/feeMillis)), t.TimePay(rate, millis))
 	}
-	runs *= max(1, (q.ExpectedMillis+feeMillis-1)/feeMillis)
-	validators, err := params.ValidatorFee.MulDivFloor(runs*int64(t.SamplePPM), draw.PPM)
-	q.Validators = min(int64(validators), int64(t.Budget)-q.Builder-q.Fees) // further fees are paid only from the rest of the budget
+	validators, err := runPay(q.ExpectedMillis).MulDivFloor(t.ValidatorRuns()*int64(t.SamplePPM), draw.PPM)
+	q.Validators = min(int64(validators), int64(t.Budget)-q.Builder-q.Fees) // more than the flat fees is paid only from the rest of the budget
 	q.Most = max(int64(t.MinBudget(params)), q.Builder+q.Validators+q.Fees)
+	if longest := runPay(t.TimeoutMillis); longest > params.ValidatorFee {
+		dear := *params
+		dear.ValidatorFee = min(longest, t.Budget)
+		q.Most = int64(min(t.Budget, t.MinBudget(&dear)))
+	}
 	return err
 }

@@ -108,7 +108,7 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 // nextTerms returns the terms and the pool for a build that replaces one that was interrupted, or stopped for running
 // too long. The replacement of a stopped build gets more time.
 //
-// If the ended build's budget is above the minimum, and is not the amount that its value at risk calls for, the user
+// If the ended build's budget is above the minimum, and is neither the default nor the amount that its value at risk calls for, the user
 // must have set it. A user's budget limits all tries together, so nextTerms subtracts the ended build's cost from it.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
@@ -130,7 +130,8 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 		}
 		caps.Mark(t, rules)
 		buildterms.CoverRisk(t, caps)
-	} else if t.Budget > rules.LeastBudget(buildsize.Params(info), t) && t.Budget != t.RiskBudget() {
+	} else if fees := buildsize.Params(info); t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() &&
+		t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(pool.SpotRate)) {
 		t.Budget -= cost
 	}
 	const step = buildterms.DeadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms

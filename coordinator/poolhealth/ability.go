@@ -37,7 +37,7 @@ func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
 	t, _, err := order.Terms(&gavelv1.InfoResponse{
 		Rules: uint32(st.Rules()), FarmMillis: st.Now(),
 		AuctioneerFee: int64(fees.AuctioneerFee), ValidatorFee: int64(fees.ValidatorFee), UploadFee: int64(fees.UploadFee),
-		Pools: []*gavelv1.Pool{{Name: pool.Name, Lane: pool.Lane.String(), Reserve: int64(pool.Batch.Reserve), Metered: pool.Batch.Metered, Rules: wire.Encode(pool)}},
+		Pools: []*gavelv1.Pool{{Name: pool.Name, Lane: pool.Lane.String(), Reserve: int64(pool.Batch.Reserve), Metered: pool.Batch.Metered, Rules: wire.Encode(pool), SpotRate: int64(st.SpotRate(pool))}},
 	}, build.ID{})
 	return t, err
 }

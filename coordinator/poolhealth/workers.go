@@ -39,10 +39,16 @@ func Sick(st *raftfsm.State, w *build.Worker) string {
 func Working(st *raftfsm.State, pool *build.Pool) func(*build.Worker) bool {
 	profile, _ := st.Profile(pool.Name)
 	return func(w *build.Worker) bool {
-		if !w.In(pool) || w.Absent || w.Draining {
+		if !w.In(pool) || w.Absent || w.Draining || AsksTooMuch(st, pool, w) {
 			return false
 		}
 		stated := st.Sandbox(w.ID)
 		return slices.ContainsFunc(w.Platforms, func(platform string) bool { return stated.Gives(profile, platform, pool.Lane) })
 	}
+}
+
+// AsksTooMuch reports whether a spot pool leaves a worker out, because the worker's rate is above that of the validators.
+func AsksTooMuch(st *raftfsm.State, pool *build.Pool, w *build.Worker) bool {
+	rate := st.SpotRate(pool)
+	return rate > 0 && st.StatedRate(w.ID) > rate
 }

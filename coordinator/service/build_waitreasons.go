@@ -253,6 +253,8 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 		return hindrance{"owned by the requester's own operator", true}
 	case !w.Serves(b.Requester):
 		return hindrance{"leased to somebody else", true}
+	case poolhealth.AsksTooMuch(st, pool, w):
+		return hindrance{fmt.Sprintf("asking more than the pool's %s a core-second", st.SpotRate(pool)), true}
 	case pool.Lane == build.LaneRate && b.Bars(w.DomainIn(pool)):
 		return hindrance{"left out, because it or its operator has given this build up twice", true}
 	}

@@ -119,6 +119,7 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 func showPool(st *raftfsm.State, p *build.Pool) *gavelv1.Pool {
 	workers, works := st.Workers(), poolhealth.Working(st, p)
 	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered, Rules: wire.Encode(p)}
+	out.SpotRate = int64(st.SpotRate(p))
 	domains, working, platforms := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
 		if !works(w) {
@@ -200,7 +201,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			shown := &gavelv1.Worker{
 				Id: idBytes(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
-				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: display.ShowSandbox(st.Sandbox(w.ID)), LeftOut: sandboxExclusions(st, w),
+				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: display.ShowSandbox(st.Sandbox(w.ID)), LeftOut: exclusions(st, w),
 			}
 			showMachineSize(st, w, seen, shown)
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {

@@ -14,6 +14,7 @@ import (
 	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // Work streams the full list of a worker's duties to that worker: first at once, and then after every change. A change during a send
@@ -129,8 +130,9 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
 	if w, ok := st.Worker(worker); ok {
-		out.Draining, out.Sandbox, out.LeftOut = w.Draining, display.ShowSandbox(st.Sandbox(worker)), sandboxExclusions(st, w)
+		out.Draining, out.Sandbox, out.LeftOut = w.Draining, display.ShowSandbox(st.Sandbox(worker)), exclusions(st, w)
 	}
+	out.LowestSpotRate = int64(lowestSpotRate(st))
 	showAttendance(st, worker, out)
 	for i := range a.Auctions {
 		out.Auctions = append(out.Auctions, showAuction(st, &a.Auctions[i]))
@@ -218,4 +220,15 @@ func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 		out.Value = append(out.Value, &gavelv1.ValueStep{FromMillis: int64(step.StartMillis), Value: int64(step.Value)})
 	}
 	return out
+}
+
+// lowestSpotRate returns the lowest rate that an open spot pool pays its validators, or 0 if no pool pays one.
+func lowestSpotRate(st *raftfsm.State) (lowest escrow.Credits) {
+	for _, pool := range st.Pools() {
+		closed, _ := st.PoolStanding(pool.Name)
+		if rate := st.SpotRate(pool); !closed && rate > 0 && (lowest == 0 || rate < lowest) {
+			lowest = rate
+		}
+	}
+	return lowest
 }

@@ -5,13 +5,14 @@ import (
 	"iter"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/poolhealth"
 	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
-// sandboxExclusions describes, in one sentence per pool, which builds a worker cannot get because of its sandbox.
-func sandboxExclusions(st *raftfsm.State, w *build.Worker) (out []string) {
+// exclusions describes, in one sentence for each reason, which builds a worker cannot get because of its sandbox or its rate.
+func exclusions(st *raftfsm.State, w *build.Worker) (out []string) {
 	for _, pool := range st.Pools() {
 		if closed, _ := st.PoolStanding(pool.Name); closed || !w.In(pool) {
 			continue
@@ -19,6 +20,9 @@ func sandboxExclusions(st *raftfsm.State, w *build.Worker) (out []string) {
 		p, _ := st.Profile(pool.Name)
 		if why := display.WhyLeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p, offerings(st, pool)); why != "" {
 			out = append(out, why)
+		}
+		if poolhealth.AsksTooMuch(st, pool, w) {
+			out = append(out, display.WhyRateTooHigh(pool.Name, st.StatedRate(w.ID), st.SpotRate(pool)))
 		}
 	}
 	return out

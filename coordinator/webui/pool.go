@@ -61,7 +61,7 @@ var pricingWords = map[auction.Pricing]string{
 // Sentence returns a text that describes the pool's rules and settings.
 func (p *poolMarket) Sentence() string {
 	text := p.lane()
-	for _, line := range append(display.Rate(&p.Rules), display.Settings(&p.Rules)...) {
+	for _, line := range slices.Concat(display.Rate(&p.Rules), display.SpotRate(escrow.Credits(p.Pool.GetSpotRate())), display.Settings(&p.Rules)) {
 		text += " " + fullSentence(line)
 	}
 	return text

@@ -67,3 +67,17 @@ func Settings(p *build.Pool) (out []string) {
 	}
 	return out
 }
+
+// SpotRate describes what a spot pool pays validators for their time. It returns nil if the rate is 0.
+func SpotRate(rate escrow.Credits) []string {
+	if rate == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("a validator earns %s credits a core-second if that is more than its fee, and a worker that asks more gets no work", rate)}
+}
+
+// WhyRateTooHigh tells the owner of a worker that a spot pool leaves it out. The text follows the worker's name.
+func WhyRateTooHigh(pool string, asked, paid escrow.Credits) string {
+	return fmt.Sprintf("gets no builds from pool %s, because it asks %s credits a core-second and validators earn %s there: lower its --rate, or ask the admin for gavel pool set %[1]s --validator-rate %[2]s",
+		pool, asked, paid)
+}

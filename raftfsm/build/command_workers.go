@@ -21,14 +21,18 @@ type Register struct {
 	Slots     uint32         // builds it runs at once, 1 to 1024
 	Stake     escrow.Credits // moved from its available balance
 	Sandbox   Sandbox        // only under RuleOneProfile
+	// Rate is the worker's price for a core-second, or 0. A worker states it only if a spot pool pays validators less, because
+	// the rate gives its sealed bids away. It needs a Sandbox, and is allowed only under RuleSpotRate.
+	Rate escrow.Credits
 
 	beforeProfiles bool // decode as older rules do, which refuse a Sandbox
 	beforeSizes    bool // likewise for Room.CPUMillis
+	beforeRates    bool // likewise for Rate
 }
 
 // DecodeRegister decodes a worker's registration in the format of the given rules.
 func DecodeRegister(raw []byte, r Rules) (*Register, error) {
-	m := &Register{beforeProfiles: !r.Has(RuleOneProfile), beforeSizes: !r.Has(RuleMachineSizes)}
+	m := &Register{beforeProfiles: !r.Has(RuleOneProfile), beforeSizes: !r.Has(RuleMachineSizes), beforeRates: !r.Has(RuleSpotRate)}
 	return m, wire.Decode(raw, m)
 }
 
@@ -46,6 +50,17 @@ func (m *Register) Code(c *wire.Coder) {
 	c.I64((*int64)(&m.Stake))
 	if !m.beforeProfiles && c.More(len(m.Sandbox.Profiles) > 0) {
 		m.Sandbox.code(c, !m.beforeSizes)
+		m.codeRate(c)
+	}
+}
+
+func (m *Register) codeRate(c *wire.Coder) {
+	if m.beforeRates || !c.More(m.Rate != 0) {
+		return
+	}
+	m.Rate.Code(c)
+	if c.Err() == nil && m.Rate <= 0 {
+		c.Refuse("a worker's rate must be above 0, or be omitted")
 	}
 }
 

@@ -156,6 +156,10 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declinesFee) {
 		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s do not count (gavel pool show %s)", e.Pool.Rate.ValidatorRate, e.Pool.Name)
 	}
+	if out.Code == CodeTooFew && slices.ContainsFunc(all, e.declinesSpotRate) {
+		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s credits a core-second do not count: the admin raises it with gavel pool set %s --validator-rate",
+			e.Prices.SpotRateIn(e.Pool, e.Rules), e.Pool.Name)
+	}
 	return f, out
 }
 

@@ -57,6 +57,9 @@ type Env struct {
 	// Accepts returns the largest stake that a worker is willing to put at risk for one build. A nil function means that no
 	// worker has a limit.
 	Accepts func(worker ID) escrow.Credits
+	// StatedRate returns the price of a core-second that a worker has registered, or 0. A nil function means that no
+	// worker has registered one.
+	StatedRate func(worker ID) escrow.Credits
 	// Kind returns a worker's machine kind, or "". A nil function means that the farm has no machine kinds.
 	Kind func(worker ID) string
 	// Architecture returns a pool's architecture, or "" if it has none. A nil function means that no pool has one. The

@@ -62,7 +62,7 @@ func (p *Epoch) Awaits(worker ID) bool {
 // declinesFee reports whether a worker demands more than the pool pays its validators.
 func (e *Env) declinesFee(w *Worker) bool {
 	if e.Pool.Lane != LaneRate {
-		return w.MinFee > e.Params.ValidatorFee
+		return w.MinFee > e.Params.ValidatorFee || e.declinesSpotRate(w)
 	}
 	rate, _ := e.Market.Rate(w.ID)
 	return rate > e.Pool.Rate.ValidatorRate

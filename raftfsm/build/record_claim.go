@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -37,9 +38,9 @@ type Claim struct {
 	Profile       Profile  // as in Build
 	Version       uint8    // of the transcript, which its digest covers; 0 for version 2
 
-	beforeRows     bool // as in Commit
-	beforeProfiles bool // as in Register
-	beforeVersions bool // the rules lack RuleThirdTranscript, so nothing may follow Profile
+	beforeRows     bool  // as in Commit
+	beforeProfiles bool  // as in Register
+	newestVersion  uint8 // of transcripts, under the rules by which the claim is decoded; 0 means TranscriptVersion
 }
 
 // MaxClaimBytes is the maximum size of an encoded Claim, which must fit into a command.
@@ -95,18 +96,19 @@ func (m *Claim) codeEnd(c *wire.Coder) {
 
 // codeVersion encodes or decodes the transcript's version, which follows the profile.
 func (m *Claim) codeVersion(c *wire.Coder) {
-	if m.beforeVersions || !c.More(m.Version > 0) {
+	newest := cmp.Or(m.newestVersion, TranscriptVersion)
+	if newest == oldTranscriptVersion || !c.More(m.Version > 0) {
 		return
 	}
 	c.U8(&m.Version)
-	if c.Err() == nil && m.Version != TranscriptVersion {
-		c.Refuse("the claim names version %d of transcripts, want %d or none", m.Version, TranscriptVersion)
+	if c.Err() == nil && (m.Version <= oldTranscriptVersion || m.Version > newest) {
+		c.Refuse("the claim names version %d of transcripts, want %d or none", m.Version, newest)
 	}
 }
 
 // DecodeClaim decodes a Claim in the format of the given rules.
 func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
-	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile), beforeVersions: !r.Has(RuleThirdTranscript)}
+	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile), newestVersion: r.transcriptVersion()}
 	return m, wire.Decode(raw, m)
 }
 

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// TranscriptVersion is the newest version of Transcript's encoding. Builds under RuleThirdTranscript have it.
-	TranscriptVersion = 3
-	// oldTranscriptVersion is the version for builds under older rules.
+	// TranscriptVersion is the newest version of Transcript's encoding. Builds under RuleFourthTranscript have it.
+	TranscriptVersion = 4
+	// oldTranscriptVersion is the version for builds before RuleThirdTranscript.
 	oldTranscriptVersion = 2
 )
 
@@ -62,7 +62,7 @@ func (t *Transcript) Code(c *wire.Coder) {
 	version := t.version()
 	c.U8(&version)
 	if c.Decoding() && c.Err() == nil && (version < oldTranscriptVersion || version > TranscriptVersion) {
-		c.Refuse("the transcript has version %d, but this binary reads only versions %d and %d", version, oldTranscriptVersion, TranscriptVersion)
+		c.Refuse("the transcript has version %d, but this binary reads only versions %d to %d", version, oldTranscriptVersion, TranscriptVersion)
 		return
 	}
 	var claim []byte
@@ -82,9 +82,15 @@ func (t *Transcript) Code(c *wire.Coder) {
 }
 
 // version returns the version of the encoding, which follows from the build's rules.
-func (t *Transcript) version() uint8 {
-	if t.Build.Rules.Has(RuleThirdTranscript) {
+func (t *Transcript) version() uint8 { return t.Build.Rules.transcriptVersion() }
+
+// transcriptVersion returns the version of the transcripts of builds under these rules.
+func (r Rules) transcriptVersion() uint8 {
+	switch {
+	case r.Has(RuleFourthTranscript):
 		return TranscriptVersion
+	case r.Has(RuleThirdTranscript):
+		return 3
 	}
 	return oldTranscriptVersion
 }

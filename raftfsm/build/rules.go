@@ -29,8 +29,9 @@ const (
 	RulesShared       Rules = 11 // the members of a team read each other's logs
 	RulesFair         Rules = 12 // nobody chooses validators by what they claim
 	RulesSized        Rules = 13 // the machines of a pool may differ in size
+	RulesPaid         Rules = 14 // a spot pool pays its validators for their time
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesSized
+	NewestRules = RulesPaid
 )
 
 // assuredDraft is the number of the draft (the development revision) of RulesAssured that was released. It never
@@ -49,6 +50,10 @@ const fairDraft = 3
 
 // sizedDraft is the number of the draft (the development revision) of RulesSized that was released. It never changes.
 const sizedDraft = 3
+
+// paidDraft is the number of the draft (the development revision) of RulesPaid. Raise it with each change of these rules,
+// until they are released.
+const paidDraft = 1
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -211,6 +216,9 @@ const (
 	RuleDrainedAwaited      = Rule(RulesSized) // a build waits for a drained worker as for a stopped one
 	RuleArchitectures       = Rule(RulesSized) // a pool has one architecture, which its images run on, and terms may name an architecture
 	RuleJobsShareCache      = Rule(RulesSized) // in a private pool, a CI job's success answers the later jobs of its rule
+
+	RuleFourthTranscript = Rule(RulesPaid) // a transcript has version 4
+	RuleSpotRate         = Rule(RulesPaid) // a spot pool pays validators a rate for their time, and leaves out workers that ask more
 )
 
 // Has reports whether a version has a rule.
@@ -236,6 +244,8 @@ func (r Rules) Draft() uint32 {
 		return fairDraft
 	case RulesSized:
 		return sizedDraft
+	case RulesPaid:
+		return paidDraft
 	}
 	return 0
 }

@@ -47,7 +47,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 			switch {
 			case paidByPrice, b.causedRecheck(e, a):
 			case worked && !loses[a.Worker] && !b.leftUpload(a):
-				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, instead: round == RoundFirst && a.Seat > b.Terms.Validators})
+				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, runs: b.seatRuns(round, a.Seat), instead: round == RoundFirst && a.Seat > b.Terms.Validators})
 			case b.Rules.Has(RuleRequesterAlwaysPays) && round == RoundFirst && (a.State == AttemptOpened || a.State == AttemptMismatched):
 				unearned += fee
 			}
@@ -133,8 +133,8 @@ func (b *Build) sitsUnstaked(worker ID) bool {
 const maxSupplement = 1 << 50
 
 // supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the
-// price. They are paid from `left`, the rest of the budget. If that is too little, all supplements are reduced in the
-// same proportion. There are none before RuleSupplements, in a private pool, or for a challenge.
+// price. They are paid from `left`, the rest of the budget. There are none before RuleSupplements, in a private pool,
+// or for a challenge.
 func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	if !b.Rules.Has(RuleSupplements) || e.house() || b.Contest != nil {
 		return nil
@@ -144,14 +144,14 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	if e.Pool.Lane == LaneRate { // it pays for time anyway, and nobody's report may enter their own rent
 		took, longer = b.Terms.Size.Millis, 0
 	}
+	spotRate := b.Prices.SpotRateIn(e.Pool, b.Rules)
+	timePay := b.Terms.TimePay(spotRate, took)
 	rent, err := b.Terms.ValueAtRisk.MulDivCeil(took/rentMillis+1, 1_000)
 	must(err) // a day of the greatest value at risk is in range
 	var all []due
-	total := escrow.Credits(0)
 	add := func(worker ID, round Round, more escrow.Credits) {
 		if more = min(more, maxSupplement); more > 0 {
 			all = append(all, due{to: worker, amount: more, purpose: "supplement", round: round})
-			total += more
 		}
 	}
 	if a := b.Builder(); a != nil && !a.Slashed && b.Delivers && b.Confirms(a) && !b.KeptBack {
@@ -166,14 +166,29 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 		if f.round == RoundRecheck || !b.Rules.Has(RuleSeatsLeaveHalf) && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
 			held = 0
 		}
-		add(f.to, f.round, longer*f.amount+held)
+		add(f.to, f.round, max(longer*f.amount, f.runs*timePay-f.amount)+held)
 	}
-	if total <= left {
-		return all
+	first := len(all)
+	if disputed := slices.IndexFunc(all, func(d due) bool { return d.round != RoundFirst }); spotRate > 0 && disputed >= 0 {
+		first = disputed // a dispute must not take the pay of the runs that the requester ordered
 	}
-	for i := range all {
-		all[i].amount, err = all[i].amount.MulDivFloor(int64(max(0, left)), int64(total))
+	reduceTo(all[first:], reduceTo(all[:first], left))
+	return all
+}
+
+// reduceTo lowers all dues in the same proportion if their sum is above limit. It returns the part of limit that they leave.
+func reduceTo(dues []due, limit escrow.Credits) escrow.Credits {
+	var total escrow.Credits
+	for _, d := range dues {
+		total += d.amount
+	}
+	if total <= max(0, limit) {
+		return limit - total
+	}
+	for i := range dues {
+		var err error
+		dues[i].amount, err = dues[i].amount.MulDivFloor(int64(max(0, limit)), int64(total))
 		must(err)
 	}
-	return all
+	return 0
 }

@@ -14,7 +14,8 @@ type due struct {
 	amount  escrow.Credits
 	purpose string
 	round   Round
-	instead bool // for a validator that made up for the builder
+	runs    escrow.Credits // how many runs a validator's fee pays for
+	instead bool           // for a validator that made up for the builder
 }
 
 // pay makes the payment d from the build's escrow.

@@ -147,7 +147,8 @@ func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 // charge by time, are an exception. If either pool is a rate pool, the limit for the budget follows from the pool `to`.
 // If the order's own pool is a rate pool, so does the limit for the price, and there is none unless `to` is a rate pool
 // too.
-func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
+// spotRate is what the pool `to` pays validators for a core-second (see Prices.SpotRateIn).
+func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms, spotRate escrow.Credits) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):
 		return fmt.Errorf("the standing order is for pool %s, not %s", o.Pool, t.Pool)
@@ -177,6 +178,9 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 		budget = to.LeastBudget(p, t)
 	} else if budget == 0 {
 		budget = pool.LeastBudget(p, t)
+	}
+	if o.Budget == 0 && spotRate > 0 {
+		budget = max(budget, to.DefaultBudget(p, t, spotRate))
 	}
 	if t.Budget > budget {
 		return fmt.Errorf("the standing order allows a budget of %s credits for one build, not %s", budget, t.Budget)

@@ -48,7 +48,9 @@ func (j *judge) checkHeader(raw []byte) [32]byte {
 	if j.rated() {
 		want.Size = t.Size
 	}
-	if b.Rules.Has(build.RuleThirdTranscript) {
+	if b.Rules.Has(build.RuleFourthTranscript) {
+		want.Version = 4
+	} else if b.Rules.Has(build.RuleThirdTranscript) {
 		want.Version = 3
 	}
 	for i := range b.Attempts {
@@ -191,6 +193,7 @@ func (j *judge) checkPrices() {
 	want := j.repriced(j.t.Pool)
 	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
 	fits = fits || lane == build.LaneSpot && j.has(build.RuleSizedCeiling) && x.ValidatorRate > 0 && x.ValidatorRate <= 1<<36 // the ceiling's rate
+	fits = fits && (x.SpotRate == 0 || j.paysSpotRate())
 	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
 		j.deviatef("Build.Prices", "prices that match the pool's settings and lane (only spot, batch and rate pools can have these prices)", "%+v", x)
 	}

@@ -1,6 +1,7 @@
 package transcript
 
 import (
+	"cmp"
 	"math/big"
 	"slices"
 
@@ -94,36 +95,87 @@ func (j *judge) supplements(earners []indexedAttempt, left escrow.Credits) []mov
 	}
 	held := big.NewInt(int64(j.b.Terms.ValueAtRisk))
 	held.Mul(held, big.NewInt(took/3_600_000+1)).Add(held, big.NewInt(999)).Div(held, big.NewInt(1000))
-	type due struct {
-		to     indexedAttempt
-		amount *big.Int
-	}
-	var dues []due
-	sum := new(big.Int)
+	var first, later []supplement // a spot pool pays the later rounds from what the first one leaves
 	add := func(a indexedAttempt, amount *big.Int) {
-		dues = append(dues, due{a, amount})
-		sum.Add(sum, amount)
+		if amount.Cmp(maxSupplement) > 0 {
+			amount = maxSupplement
+		}
+		if j.paysSpotRate() && a.Round != build.RoundFirst {
+			later = append(later, supplement{a, amount})
+		} else {
+			first = append(first, supplement{a, amount})
+		}
 	}
 	if w.opened() && j.ending.delivers && !j.ending.slashed[w.index] && w.result() == j.ending.result && !j.b.KeptBack && !w.LackedBytes {
 		add(*w, held)
 	}
 	for _, a := range earners {
 		amount := new(big.Int).Mul(again, big.NewInt(int64(j.fee(a))))
+		if byTime := j.timeSupplement(a, took); byTime.Cmp(amount) > 0 {
+			amount = byTime
+		}
 		if a.Round != build.RoundRecheck && (j.staked(a.index) || j.priced(build.RuleSeatsLeaveHalf)) {
 			amount.Add(amount, held)
 		}
 		add(a, amount)
 	}
-	rest := big.NewInt(int64(max(0, left)))
-	var out []movement
+	out, left := j.shareOut(first, left)
+	more, _ := j.shareOut(later, left)
+	return append(out, more...)
+}
+
+// supplement is the extra pay that a run has earned, before the budget limits it.
+type supplement struct {
+	to     indexedAttempt
+	amount *big.Int
+}
+
+// maxSupplement is the largest supplement for one run.
+var maxSupplement = big.NewInt(1 << 50)
+
+// shareOut pays the supplements from the amount `left`. If that is too little, it lowers them all in the same proportion, and
+// nothing remains.
+func (j *judge) shareOut(dues []supplement, left escrow.Credits) (out []movement, remains escrow.Credits) {
+	sum, rest := new(big.Int), big.NewInt(int64(max(0, left)))
 	for _, d := range dues {
-		if sum.Cmp(rest) > 0 {
+		sum.Add(sum, d.amount)
+	}
+	short := sum.Cmp(rest) > 0
+	for _, d := range dues {
+		if short {
 			d.amount = new(big.Int).Mul(d.amount, rest)
 			d.amount.Div(d.amount, sum)
 		}
 		out = append(out, movement{"supplement", j.escrow, d.to.Worker, escrow.Credits(d.amount.Int64()), d.to.Round})
 	}
-	return out
+	if short {
+		return out, 0
+	}
+	return out, escrow.Credits(rest.Int64() - sum.Int64())
+}
+
+// paysSpotRate reports whether the build's validators earn a rate for their time beside the flat fee.
+func (j *judge) paysSpotRate() bool {
+	return j.t.Pool.Lane == build.LaneSpot && j.has(build.RuleSpotRate)
+}
+
+// timeSupplement returns by how much a spot pool's rate for the time `took` exceeds a run's fee. It may be below 0.
+func (j *judge) timeSupplement(a indexedAttempt, took int64) *big.Int {
+	if !j.paysSpotRate() {
+		return new(big.Int)
+	}
+	t := &j.b.Terms
+	millis := min(took, t.TimeoutMillis, 4*cmp.Or(t.Size.Millis, 60_000))
+	pay := big.NewInt(int64(cmp.Or(j.b.Prices.SpotRate, 20_000)))
+	pay.Mul(pay, big.NewInt(int64(max(1000, t.Size.CPUMillis)))).Mul(pay, big.NewInt(millis))
+	pay.Add(pay, big.NewInt(999_999)).Div(pay, big.NewInt(1_000_000))
+	if pay.Cmp(maxSupplement) > 0 {
+		pay.Set(maxSupplement)
+	}
+	if t.Vary != 0 && a.Round != build.RoundRecheck {
+		pay.Lsh(pay, 1)
+	}
+	return pay.Sub(pay, big.NewInt(int64(j.fee(a))))
 }
 
 // worked returns the median of the run times that the builder and the validators measured. Each time is capped at the farm

@@ -757,6 +757,7 @@ type Pool struct {
 	Closed            bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"`                                                  // it takes no new builds
 	SandboxProfile    string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`             // of its new builds, such as "1" or "1-one-user"; empty before rules 11
 	ProfileOpen       bool                   `protobuf:"varint,611,opt,name=profile_open,json=profileOpen,proto3" json:"profile_open,omitempty"`                     // its first workers may still change sandbox_profile
+	SpotRate          int64                  `protobuf:"varint,1140,opt,name=spot_rate,json=spotRate,proto3" json:"spot_rate,omitempty"`                             // micro-credits that a spot pool pays a validator for a core-second; 0 before rules 14
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -943,6 +944,13 @@ func (x *Pool) GetProfileOpen() bool {
 		return x.ProfileOpen
 	}
 	return false
+}
+
+func (x *Pool) GetSpotRate() int64 {
+	if x != nil {
+		return x.SpotRate
+	}
+	return 0
 }
 
 // Size is what a build's terms declare, as in build.Size.
@@ -5366,10 +5374,11 @@ type Assignments struct {
 	LeftOut    []string               `protobuf:"bytes,610,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // which builds the worker does not get for its sandbox, and what to change; a sentence each
 	Standing   *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`              // left out by earlier releases
 	// Blobs of the actions of new leases that the worker probably lacks. Each is sent once, and any may be left out.
-	Inputs        [][]byte     `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`
-	Logs          []*WantedLog `protobuf:"bytes,1020,rep,name=logs,proto3" json:"logs,omitempty"` // left out by earlier releases
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Inputs         [][]byte     `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	Logs           []*WantedLog `protobuf:"bytes,1020,rep,name=logs,proto3" json:"logs,omitempty"`                                              // left out by earlier releases
+	LowestSpotRate int64        `protobuf:"varint,1140,opt,name=lowest_spot_rate,json=lowestSpotRate,proto3" json:"lowest_spot_rate,omitempty"` // of the farm's open spot pools, or 0; a worker whose rate is higher registers that rate
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Assignments) Reset() {
@@ -5533,6 +5542,13 @@ func (x *Assignments) GetLogs() []*WantedLog {
 		return x.Logs
 	}
 	return nil
+}
+
+func (x *Assignments) GetLowestSpotRate() int64 {
+	if x != nil {
+		return x.LowestSpotRate
+	}
+	return 0
 }
 
 // WantedLog asks for the log and the reports of a run, after a verdict on results that differ (docs/spec/PROTOCOL.md, section 11).
@@ -8759,7 +8775,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
 	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\x12&\n" +
 	"\x0epublic_address\x18\x9a\x03 \x01(\tR\rpublicAddress\x12\"\n" +
-	"\fpublic_pages\x18\x9b\x03 \x01(\tR\vpublicPages\"\xfc\x05\n" +
+	"\fpublic_pages\x18\x9b\x03 \x01(\tR\vpublicPages\"\x9a\x06\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -8783,7 +8799,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x12\x17\n" +
 	"\x06closed\x18\x97\x01 \x01(\bR\x06closed\x12(\n" +
 	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12\"\n" +
-	"\fprofile_open\x18\xe3\x04 \x01(\bR\vprofileOpen\x1a>\n" +
+	"\fprofile_open\x18\xe3\x04 \x01(\bR\vprofileOpen\x12\x1c\n" +
+	"\tspot_rate\x18\xf4\b \x01(\x03R\bspotRate\x1a>\n" +
 	"\x10KindDomainsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"t\n" +
@@ -9230,7 +9247,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06needed\x18\x04 \x01(\rR\x06needed\"_\n" +
 	"\vWorkRequest\x12\"\n" +
 	"\ftakes_inputs\x18\xea\x03 \x01(\bR\vtakesInputs\x12,\n" +
-	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\"\x9a\x05\n" +
+	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\"\xc5\x05\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -9256,7 +9273,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\bleft_out\x18\xe2\x04 \x03(\tR\aleftOut\x12/\n" +
 	"\bstanding\x18\xe0\x03 \x01(\v2\x12.gavel.v1.StandingR\bstanding\x12\x17\n" +
 	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\x12(\n" +
-	"\x04logs\x18\xfc\a \x03(\v2\x13.gavel.v1.WantedLogR\x04logs\"\x90\x01\n" +
+	"\x04logs\x18\xfc\a \x03(\v2\x13.gavel.v1.WantedLogR\x04logs\x12)\n" +
+	"\x10lowest_spot_rate\x18\xf4\b \x01(\x03R\x0elowestSpotRate\"\x90\x01\n" +
 	"\tWantedLog\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x17\n" +

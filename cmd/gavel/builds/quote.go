@@ -69,7 +69,9 @@ func quoteLines(q *client.Quote) []string {
 	type c = escrow.Credits
 	var builder, validators string
 	if q.Lane == build.LaneRate.String() {
-		builder, validators = fmt.Sprintf(", at %s for a core-second", c(q.Rate)), fmt.Sprintf(", at %s for a core-second", c(q.ValidatorRate))
+		builder, validators = fmt.Sprintf(", at %s credits a core-second", c(q.Rate)), fmt.Sprintf(", at %s credits a core-second", c(q.ValidatorRate))
+	} else if q.ValidatorRate > 0 {
+		validators = fmt.Sprintf(": each gets its fee, or %s credits a core-second if that is more", c(q.ValidatorRate))
 	}
 	if !q.PriceKnown {
 		builder += " at most: the pool has no price yet"
@@ -79,14 +81,14 @@ func quoteLines(q *client.Quote) []string {
 	}
 	lines := []string{
 		fmt.Sprintf("expected  %s credits in pool %s", c(q.Expected), q.Pool),
-		fmt.Sprintf("  builder     %s%s", c(q.Builder), builder),
-		fmt.Sprintf("  validators  %s%s", c(q.Validators), validators),
+		fmt.Sprintf("  builder     %s credits%s", c(q.Builder), builder),
+		fmt.Sprintf("  validators  %s credits%s", c(q.Validators), validators),
 	}
 	if q.Fees > 0 {
-		lines = append(lines, fmt.Sprintf("  auctioneer  %s", c(q.Fees)))
+		lines = append(lines, fmt.Sprintf("  auctioneer  %s credits", c(q.Fees)))
 	}
 	basis := map[string]string{"given": "as --expect-time says", "earlier builds": "as in earlier builds of this command", "guess": "a guess: name it with --expect-time"}[q.Basis]
-	if q.Basis != "guess" || q.Lane == build.LaneRate.String() || q.Lane == build.LaneBatch.String() {
+	if q.Basis != "guess" || q.ValidatorRate > 0 || q.Lane == build.LaneBatch.String() {
 		lines = append(lines, fmt.Sprintf("  time        %s, %s", words.LastingMillis(q.ExpectedMillis), basis))
 	}
 	lines = append(lines, fmt.Sprintf("at most   %s credits, if a panel must decide", c(q.Most)), fmt.Sprintf("escrow    %s credits, until the build has settled", c(q.Escrow)))

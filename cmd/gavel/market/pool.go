@@ -18,6 +18,7 @@ import (
 	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
@@ -74,7 +75,7 @@ func (v *PoolView) name(id build.ID) string {
 
 // settings describes what the admin has set for the pool.
 func (v *PoolView) settings() []string {
-	lines := display.Settings(&v.rules)
+	lines := append(display.SpotRate(escrow.Credits(v.Pool.GetSpotRate())), display.Settings(&v.rules)...)
 	if v.IsDefault {
 		lines = append(lines, "the default pool")
 	}

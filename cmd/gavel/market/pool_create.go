@@ -51,6 +51,9 @@ var laneFlags = map[string][]build.Lane{
 }
 
 func checkLane(flag string, lane build.Lane) error {
+	if flag == "validator-rate" && lane == build.LaneSpot {
+		return cli.Usage("a new spot pool pays validators %s credits a core-second: leave --validator-rate out, and change the rate afterwards with gavel pool set", build.DefaultSpotRate)
+	}
 	if !slices.Contains(laneFlags[flag], lane) {
 		return cli.Usage("--%s has no effect with --lane %s: leave it out", flag, lane)
 	}

@@ -143,6 +143,10 @@ func (v *PoolView) report() *poolReport {
 	}
 	r.Settings = settingsReport(&p.Settings)
 	switch p.Lane {
+	case build.LaneSpot:
+		if rate := escrow.Credits(v.Pool.SpotRate); rate > 0 {
+			r.Rules["validator_rate"] = rate
+		}
 	case build.LaneRate:
 		q := p.Rate
 		r.Rules["epoch_millis"], r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.EpochMillis, q.ValidatorRate, q.FixedMillis

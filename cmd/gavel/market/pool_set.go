@@ -163,7 +163,7 @@ func poolSetCommand() *cobra.Command {
 		{flag: "auctioneer-fee", usage: "spot, batch: what a build pays its auctioneer", high: maxFee, into: &m.Prices.AuctioneerFee},
 		{flag: "validator-fee", usage: "spot, batch: what a build pays each validator", high: maxFee, into: &m.Prices.ValidatorFee},
 		{flag: "upload-fee", usage: "spot, batch: what a validator earns that uploads in place of the builder", high: maxFee, into: &m.Prices.UploadFee},
-		{flag: "validator-rate", usage: "rate: what validators earn for a core-second; a worker that asks more gets no work", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
+		{flag: "validator-rate", usage: "spot, rate: what validators earn for a core-second; a worker that asks more gets no work", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
 		{flag: "ceiling-rate", usage: "spot: the price of a core-second that a build may pay while few workers are free (default: 0.02)", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
 	}
 	c := connect.Command(&cobra.Command{
@@ -172,6 +172,7 @@ func poolSetCommand() *cobra.Command {
 		Long: `Changes a pool for later builds. This needs the admin's key.
 
   gavel pool set default --validator-fee 0.1 --upload-fee 0.1
+  gavel pool set default --validator-rate 0.03
   gavel pool set rate --validator-rate 0.03 --default
   gavel pool set burst --close
   gavel pool set default --sandbox-profile 1-one-user
@@ -239,11 +240,16 @@ few workers give is refused. Builds that are under way keep theirs.`,
 			m.Prices = buildsize.Params(info).Prices(pool)
 		}
 		for _, p := range prices {
-			if p.amount.Given {
+			switch spotRate := p.flag == "validator-rate" && pool.Lane == build.LaneSpot; {
+			case !p.amount.Given:
+			case spotRate && views[0].Pool.SpotRate == 0:
+				return cli.Refused(fmt.Errorf("nothing was changed: a spot pool has a validators' rate since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RuleSpotRate.Since(), info.Rules))
+			case spotRate:
+				m.Prices.SpotRate = p.amount.Value
+			case checkLane(p.flag, pool.Lane) != nil:
+				return cli.Usage("--%s has no effect in pool %s, whose lane is %s", p.flag, pool.Name, pool.Lane)
+			default:
 				*p.into = p.amount.Value
-				if checkLane(p.flag, pool.Lane) != nil {
-					return cli.Usage("--%s has no effect in pool %s, whose lane is %s", p.flag, pool.Name, pool.Lane)
-				}
 			}
 		}
 		if _, err := farm.Do(ctx, build.TypeSetPool, &m); err != nil {

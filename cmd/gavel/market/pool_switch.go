@@ -3,6 +3,7 @@ package market
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,11 +16,13 @@ import (
 	"gavel/internal/installedtools"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // WarnAtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the given
 // rules version. It only informs: it neither prompts nor prevents the switch.
 func WarnAtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
+	saySpotRate(term, info, to)
 	workers, said, err := predict(ctx, f, info, to)
 	if err != nil {
 		term.Say("the farm has not said which workers lose work under rules %d (%v): gavel worker list shows them after the switch", to, err)
@@ -73,6 +76,11 @@ func predict(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to
 	if begins(build.RuleArchitectures) {
 		for _, pool := range info.Pools {
 			noteArchitectures(buildsize.Rules(pool), workers)
+		}
+	}
+	if begins(build.RuleSpotRate) {
+		if err := noteRates(ctx, f, workers); err != nil {
+			return nil, nil, err
 		}
 	}
 	return workers, said, installedtools.NoteLosers(info, to, workers)
@@ -145,4 +153,39 @@ func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map
 			w.LeftOut = []string{"is not connected to a coordinator of this release, so its own release is not known. An older one gets no builds from pools with prices"}
 		}
 	}
+}
+
+// saySpotRate tells the admin which pools begin to pay validators for their time under the rules `to`.
+func saySpotRate(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules) {
+	for _, pool := range info.Pools {
+		if rate := (build.Prices{}).SpotRateIn(buildsize.Rules(pool), to); rate > 0 && pool.SpotRate == 0 && !pool.Closed {
+			term.Say("Under rules %d pool %s pays each validator %s credits a core-second, if that is more than its fee. So long builds cost more, and a worker that asks a higher rate gets no builds there. "+
+				"After the switch, gavel pool set %[2]s --validator-rate changes the rate", to, pool.Name, rate)
+		}
+	}
+}
+
+// noteRates marks the workers that would ask more than a spot pool pays its validators. It goes by the rates that the
+// workers have opened in rate pools, because bids in auctions name no rate.
+func noteRates(ctx context.Context, f *client.Farm, workers []*client.Worker) error {
+	views, err := ReadPools(ctx, f, "")
+	if err != nil {
+		return err
+	}
+	rates := map[string]escrow.Credits{}
+	for _, v := range views {
+		if v.rules.Lane == build.LaneRate {
+			for _, ask := range v.Market.Rates() {
+				rates[hex.EncodeToString(ask.Worker[:])] = ask.Price
+			}
+		}
+	}
+	for _, v := range views {
+		for _, w := range workers {
+			if v.rules.Lane == build.LaneSpot && !v.Pool.Closed && serves(w, &v.rules) && rates[w.ID] > build.DefaultSpotRate {
+				w.LeftOut = append(w.LeftOut, display.WhyRateTooHigh(v.rules.Name, rates[w.ID], build.DefaultSpotRate))
+			}
+		}
+	}
+	return nil
 }

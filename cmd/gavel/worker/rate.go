@@ -94,7 +94,7 @@ build in each slot, so give it enough --slots to use its cores.`,
 			term.Print("%s credits an hour / (3600 s × %s × %d %% in use) = %s credits a core-second", escrow.Credits(m.CostPerHour), words.Count(m.Cores, "core"), m.UsePercent, rate)
 			term.Print(`Give the worker --rate %s, or write "rate": "%s" into its configuration.`, rate, rate)
 			if usual := build.DefaultRateRules().ValidatorRate; rate > usual {
-				term.Print("That is above %s, the validators' rate of a new farm. The worker gets no work in such a pool.", usual)
+				term.Print("That is above %s, the validators' rate of a new farm. The worker gets no work there, unless the admin raises that rate.", usual)
 			}
 			return nil
 		}),

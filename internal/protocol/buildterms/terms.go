@@ -111,7 +111,7 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	t.Budget = rules.LeastBudget(buildsize.Params(info), t)
+	t.Budget = rules.DefaultBudget(buildsize.Params(info), t, escrow.Credits(pool.SpotRate))
 	if r.Budget != nil {
 		t.Budget = *r.Budget
 	}

@@ -9,6 +9,7 @@ import (
 	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // unknownTakes is the run time that is assumed for an action if no action of its kind, such as CppCompile, has ever
@@ -127,6 +128,13 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	}
 	if err != nil {
 		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
+	}
+	if rate := escrow.Credits(poolNamed(info, t.Pool).SpotRate); rate > 0 {
+		budget := pool.DefaultBudget(buildsize.Params(info), t, rate)
+		if o.Caps.Budget != nil {
+			budget = min(budget, *o.Caps.Budget)
+		}
+		t.Budget = max(t.Budget, budget)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
 		if err := buildsize.Declare(long, rate, build.Size{CPUMillis: 1000}, buildsize.Estimate{Millis: 3_600_000}, buildsize.Caps{}); err != nil {
 			t.Fatal(err)
 		}
-		covers := func() error { return m.Order.Covers(long, new(build.Params), rate, rate, new(build.Platforms)) }
+		covers := func() error { return m.Order.Covers(long, new(build.Params), rate, rate, new(build.Platforms), 0) }
 		if err := covers(); (err == nil) != (c.each.MaxPrice == nil) {
 			t.Errorf("%+v: %v", c.each, err)
 		}
@@ -87,7 +87,7 @@ func TestTermsAreTheOwners(t *testing.T) {
 			if pool.Lane == "batch" {
 				rules = &build.Pool{Lane: build.LaneBatch, Batch: build.BatchRules{Reserve: escrow.Credits(pool.Reserve), Metered: pool.Metered}}
 			}
-			if err := m.Order.Covers(got, params, rules, rules, new(build.Platforms)); err != nil {
+			if err := m.Order.Covers(got, params, rules, rules, new(build.Platforms), 0); err != nil {
 				t.Errorf("%s: %v", pool.Name, err)
 			}
 		}
