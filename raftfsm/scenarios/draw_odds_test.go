@@ -173,7 +173,7 @@ func TestNoClaimLeavesABuildToColluders(t *testing.T) {
 
 // The honest workers cannot run the build, so seats pass on until colluders have them.
 func TestGivingUpLeavesNoBuildToColluders(t *testing.T) {
-	const builds = 40
+	const builds = 200 // with 40, a chance of a tenth passes the bound below in one of 60 draws
 	for _, lane := range []build.Lane{build.LaneHouse, build.LaneSpot} {
 		for _, claim := range []string{"giving up", "silence", "limits"} {
 			p := newPlot(t, lane, 12, 3, 0)
