@@ -2,11 +2,13 @@ package worker
 
 import (
 	"cmp"
+	"fmt"
 	"math/bits"
 	"runtime"
 
 	"gavel/internal/base/hostos"
 	"gavel/raftfsm/build"
+	"gavel/sandbox"
 	"gavel/worker/machineload"
 )
 
@@ -15,6 +17,20 @@ import (
 func (c *Config) machineSize() (cpuMillis, memoryBytes int64) {
 	cpuMillis, memoryBytes = c.measureMachine()
 	return cpuMillis, cmp.Or(c.MemoryBytes, memoryBytes)
+}
+
+// MemoryWarning says that this machine is too small for default builds in a pool with prices, or returns "".
+func (c *Config) MemoryWarning() string {
+	_, memory := c.machineSize()
+	usual := sandbox.DefaultLimits.MemoryBytes
+	if memory == 0 || memory >= usual {
+		return ""
+	}
+	warning := fmt.Sprintf("this worker has %d MiB of memory, but a default build declares %d MiB. Pools with prices give such builds to larger machines, if they have enough of them", memory>>20, usual>>20)
+	if c.MemoryBytes == 0 && memory > usual/4*3 {
+		warning += ". A machine that is sold with 2 GiB has a little less: choose the next size"
+	}
+	return warning
 }
 
 // ownMemoryBytes is the part of a machine's memory that the worker keeps from a command which is too large for the machine.

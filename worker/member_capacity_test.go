@@ -69,3 +69,11 @@ func TestRoomForImagesFollowsTheEnginesDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkerBelowTheDefaultMemoryIsWarned(t *testing.T) {
+	for memory, warned := range map[int64]bool{1 << 30: true, 2<<30 - 1<<20: true, 2 << 30: false} {
+		if got := (&Config{MemoryBytes: memory}).MemoryWarning(); (got != "") != warned {
+			t.Errorf("%d bytes: the warning is %q", memory, got)
+		}
+	}
+}

@@ -25,9 +25,9 @@ func TestTermsFitTheBalance(t *testing.T) {
 		{rate, 0, 10 * credit, 10_000, 800_400},
 		{rate, 0, 2 * credit, 0, 0}, // the pool's floor costs 2.4
 		{rate, time.Minute, 10 * credit, 0, 0},
-		{build.Pool{Lane: build.LaneSpot}, 0, 15 * credit, 0, 3_900_000},
+		{build.Pool{Lane: build.LaneSpot}, 0, 15 * credit, 60_000, 3_900_000},
 		{build.Pool{Lane: build.LaneSpot}, 0, 12 * credit, 0, 0},
-		{build.Pool{Lane: build.LaneSpot, Settings: build.Settings{OwnFees: true, ValidatorFee: credit / 2}}, 0, 10 * credit, 0, 5 * credit},
+		{build.Pool{Lane: build.LaneSpot, Settings: build.Settings{OwnFees: true, ValidatorFee: credit / 2}}, 0, 10 * credit, 60_000, 5 * credit},
 	} {
 		o, err := NewOrder(t.TempDir(), []string{"true"})
 		if err != nil {
@@ -52,7 +52,11 @@ func TestTermsFitTheBalance(t *testing.T) {
 // A new command declared no size in a spot pool, so sellers could not charge for its processors.
 func TestNewCommandDeclaresItsCoresToBidders(t *testing.T) {
 	pool := &gavelv1.Pool{Lane: build.LaneSpot.String(), Rules: wire.Encode(&build.Pool{Lane: build.LaneSpot})}
-	for cpuMillis, want := range map[int64]build.Size{0: {}, 2000: {Millis: 60_000, CPUMillis: 2000}, 20_000: {Millis: 25_000, CPUMillis: 20_000}} {
+	for cpuMillis, want := range map[int64]build.Size{
+		0:      {Millis: 60_000, CPUMillis: 1000, MemoryBytes: 2 << 30},
+		2000:   {Millis: 60_000, CPUMillis: 2000, MemoryBytes: 2 << 30},
+		20_000: {Millis: 25_000, CPUMillis: 20_000, MemoryBytes: 2 << 30},
+	} {
 		o, err := NewOrder(t.TempDir(), []string{"true"})
 		if err != nil {
 			t.Fatal(err)

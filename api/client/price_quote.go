@@ -117,10 +117,21 @@ func (f *Farm) quotePrices(ctx context.Context, d *draft, market *build.Market, 
 
 // splitBySize returns the workers whose machines are large enough for a draft, and the names of the other workers.
 func (d *draft) splitBySize(workers []*gavelv1.Worker) (large []*gavelv1.Worker, small map[string]bool) {
+	need := d.terms.Size.Need()
+	withMemory := build.Need{CPUMillis: need.CPUMillis, MemoryBytes: d.terms.Size.MemoryBytes}
+	lacking := 0
+	for _, w := range workers {
+		if w.MemoryBytes > 0 && w.MemoryBytes < withMemory.MemoryBytes {
+			lacking++
+		}
+	}
+	if 4*lacking <= len(workers) { // for the memory of one slot, the farm leaves out at most a quarter (PROTOCOL.md, 8.8)
+		need = withMemory
+	}
 	small = map[string]bool{}
 	for _, w := range workers {
 		room := build.Room{CPUMillis: w.CpuMillis, MemoryBytes: w.MemoryBytes}
-		if room.Holds(d.terms.Size.Need()) {
+		if room.Holds(need) {
 			large = append(large, w)
 		} else {
 			small[w.Name] = true

@@ -30,7 +30,7 @@ var storedImage = "sha256:" + strings.Repeat("0", 64)
 func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
 	order := buildterms.Request{Validators: buildterms.DefaultValidators}
 	order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, buildterms.DefaultTimeout.Milliseconds()
-	if pool.Lane == build.LaneRate { // other lanes are told no guess
+	if pool.Lane == build.LaneRate { // other lanes declare this time for any short guess
 		order.ExpectTime = buildsize.FirstGuess
 	}
 	fees := &st.Genesis().Params

@@ -205,6 +205,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		if n.foretells && c.Rate != nil {
 			term.Say(`it asks %s credits for a core-second: "rate" in %s changes that`, buildsize.DefaultRate, path)
 		}
+		if warning := c.MemoryWarning(); warning != "" && !private {
+			term.Say("warning: %s", warning)
+		}
 		if v.Stake > 0 {
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
 		} else if !private {

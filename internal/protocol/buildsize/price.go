@@ -1,6 +1,7 @@
 package buildsize
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
 )
 
 type credits = escrow.Credits
@@ -38,8 +40,8 @@ type Caps struct{ Price, Budget *credits }
 // Estimate is how long a build is expected to run.
 type Estimate struct {
 	Millis int64
-	// Guess is true if Millis is not backed by a comparable earlier run. A pool with flat prices learns a guessed time only
-	// for a build that is larger than a slot. In a pool that pays by run time, a build with a guessed time always gets
+	// Guess is true if Millis is not backed by a comparable earlier run. A pool with flat prices gets a guessed time of
+	// about FirstGuess or more: see forBidders. In a pool that pays by run time, a build with a guessed time always gets
 	// validators, unless its sampling rate is 0. The reason is that a build without validators is charged for its declared time.
 	Guess bool
 	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
@@ -50,9 +52,9 @@ type Estimate struct {
 // time.
 func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
 
-// ForBidders turns a guess into an estimate that Declare writes also in a pool with auctions. The time is at least
-// FirstGuess, but at most what FlatPrice buys for a build of size s.
-func ForBidders(guess Estimate, s build.Size) Estimate {
+// forBidders turns a guess into the time to declare in a pool with flat prices. The time is at least FirstGuess, but at
+// most what FlatPrice buys for a build of size s.
+func forBidders(guess Estimate, s build.Size) Estimate {
 	affordable := int64(FlatPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / CoreMillis(1, s.CPUMillis)
 	return Estimate{Millis: min(max(guess.Millis, FirstGuess.Milliseconds()), affordable)}
 }
@@ -60,19 +62,17 @@ func ForBidders(guess Estimate, s build.Size) Estimate {
 // Declare writes a build's size into the terms t: the cores and memory from s, and the run time from e.
 //
 // In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size
-// needs. It returns an error if these exceed the user's limits, the argument `caps`. In any other pool with prices, it
-// leaves t unchanged if the run time is only a guess and the build fits into a slot. A larger build always declares its
-// size, so that it goes to a machine that is large enough.
+// needs. It returns an error if these exceed the user's limits, the argument `caps`.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
-	private := pool.Lane == build.LaneHouse // it has no bids, and its statements need the cores
-	if e.Guess && !private && pool.Lane != build.LaneRate && s.Need() != (build.Need{}) {
-		e = ForBidders(e, s)
+	if pool.Lane != build.LaneHouse { // a private pool has no bids, and leaves out no machine for the default memory
+		s = withDefaultMemory(s, pool)
+		if e.Guess && pool.Lane != build.LaneRate {
+			e = forBidders(e, s)
+		}
 	}
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {
-		if !e.Guess || private {
-			t.Size = s
-		}
+		t.Size = s
 		return nil
 	}
 	if e.Guess && t.SamplePPM > 0 {
@@ -92,6 +92,17 @@ func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Ca
 			return err
 		}
 	}
+}
+
+// withDefaultMemory fills in the default memory limit if s names no memory, so that the pool leaves out smaller machines.
+// It leaves s unchanged in a rate pool that would charge more cores for that memory.
+func withDefaultMemory(s build.Size, pool *build.Pool) build.Size {
+	filled := s
+	filled.MemoryBytes = cmp.Or(s.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes))
+	if pool.Lane == build.LaneRate && pool.Rate.PaidCPUMillis(filled) > pool.Rate.PaidCPUMillis(s) {
+		return s
+	}
+	return filled
 }
 
 func (c Caps) check(t *build.Terms, pool *build.Pool) error {

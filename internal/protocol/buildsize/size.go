@@ -32,7 +32,7 @@ func Params(info *gavelv1.InfoResponse) *build.Params {
 }
 
 // Of returns the cores and memory to declare for an action, without a run time. For a shift, rows are its actions, and
-// the size has the highest cores and memory among them.
+// the size has the highest cores and memory among them. The memory is 0 if no action sets a limit; Declare fills it in.
 func Of(a *action.Action, rows []*action.Action) build.Size {
 	s := build.Size{Rows: uint32(a.Rows())}
 	if len(rows) == 0 {

@@ -99,20 +99,35 @@ func TestStoppedBuildsReachTheirTimeout(t *testing.T) {
 	}
 }
 
-// The first action of a kind from Bazel declared no size in a spot pool, so a machine with too few processors could win it.
-func TestALargeBuildDeclaresItsSizeAlsoWithAGuessedTime(t *testing.T) {
+// A first build declared no size in a spot pool, and later ones declared the default memory as 0. So a seller with 1 GiB
+// won every build, and a machine with too few processors could win the first action of a kind from Bazel.
+func TestABuildDeclaresItsSizeAlsoWithAGuessedTime(t *testing.T) {
 	for _, lane := range []build.Lane{build.LaneSpot, build.LaneLease, build.LaneBatch, build.LaneLottery} {
-		for size, declared := range map[build.Size]bool{
-			{CPUMillis: 1000}:                       false,
-			{CPUMillis: 1000, MemoryBytes: 2 << 30}: false,
-			{CPUMillis: 2000}:                       true,
-			{CPUMillis: 1000, MemoryBytes: 6 << 30}: true,
+		for size, want := range map[build.Size]build.Size{
+			{CPUMillis: 1000}:                         {Millis: 60_000, CPUMillis: 1000, MemoryBytes: 2 << 30},
+			{CPUMillis: 1000, MemoryBytes: 512 << 20}: {Millis: 60_000, CPUMillis: 1000, MemoryBytes: 512 << 20},
+			{CPUMillis: 2000}:                         {Millis: 60_000, CPUMillis: 2000, MemoryBytes: 2 << 30},
+			{CPUMillis: 1000, MemoryBytes: 6 << 30}:   {Millis: 60_000, CPUMillis: 1000, MemoryBytes: 6 << 30},
 		} {
-			terms := &build.Terms{TimeoutMillis: 60_000}
+			terms := &build.Terms{TimeoutMillis: 600_000}
 			err := Declare(terms, &build.Pool{Lane: lane}, size, Estimate{Millis: 1000, Guess: true}, Caps{})
-			if err != nil || terms.Size.Declared() != declared || terms.Size.Need() != size.Need() || declared && terms.Size.Millis != FirstGuess.Milliseconds() {
+			if err != nil || terms.Size != want {
 				t.Errorf("%v, %+v: the terms declare %+v, %v", lane, size, terms.Size, err)
 			}
+		}
+	}
+}
+
+func TestTheDefaultMemoryRaisesNoPriceInARatePool(t *testing.T) {
+	for coreBytes, want := range map[uint64]uint64{4 << 30: 2 << 30, 2 << 30: 2 << 30, 1 << 30: 0} {
+		pool := &build.Pool{Lane: build.LaneRate, Rate: build.DefaultRateRules()}
+		pool.Rate.CoreBytes = coreBytes
+		plain, terms := &action.Action{}, &build.Terms{TimeoutMillis: 600_000}
+		if err := Declare(terms, pool, Of(plain, nil), Estimate{Millis: 60_000}, Caps{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := Check(terms.Size, plain, nil, pool.Lane); err != nil || terms.Size.MemoryBytes != want || terms.Reserve != 4_800_400 {
+			t.Errorf("a core of %d bytes: the terms declare %+v for %v credits, %v", coreBytes, terms.Size, terms.Reserve, err)
 		}
 	}
 }

@@ -93,11 +93,11 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 	}
 	t.ValueAtRisk, t.Priority = amountOrZero(r.ValueAtRisk), amountOrZero(r.Priority)
 	rules, caps := buildsize.Rules(pool), buildsize.Caps{Price: r.MaxPrice, Budget: r.Budget}
-	if rules.Lane.Auctions() {
-		e = r.guessForBidders(e)
-	}
 	if err := buildsize.Declare(t, rules, buildsize.Of(&r.Action, nil), e, caps); err != nil {
 		return nil, refusal.Because(TooLowError{Err: err})
+	}
+	if r.WorthPerMinute != nil && e.Guess && t.Size.Need() == (build.Need{}) {
+		t.Size = build.Size{} // sellers would promise the guessed time, and lose pay if the guess is too short
 	}
 	if rules.Lane == build.LaneRate {
 		caps.Mark(t, rules)
@@ -200,16 +200,6 @@ func (r *Request) EstimateOr(otherwise buildsize.Estimate) buildsize.Estimate {
 		return buildsize.Estimate{Millis: max(1, r.ExpectTime.Milliseconds())}
 	}
 	return otherwise
-}
-
-// guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
-// sellers with a rate then bid for buildsize.FirstGuess. A longer guess is declared, unless the requester pays for speed, because
-// sellers would promise that time. buildsize.Declare itself declares the guess for a build that is larger than a slot.
-func (r *Request) guessForBidders(e buildsize.Estimate) buildsize.Estimate {
-	if !e.Guess || e.Millis <= buildsize.FirstGuess.Milliseconds() || r.WorthPerMinute != nil {
-		return e
-	}
-	return buildsize.ForBidders(e, buildsize.Of(&r.Action, nil))
 }
 
 // verifyNever implements the flag --verify never. If r.Once is set, it changes the terms t so that no validator runs

@@ -132,7 +132,7 @@ func TestARateOrderPaysFlatPricesInAFlatPool(t *testing.T) {
 	}, func(r *rig) {
 		r.right(r.run(on("Pool=spot", 1)[0]))
 		r.right(r.run(on("Pool=spot", 2)[1]))
-		if got, t := r.declared(0), r.farm.Builds()[0].Terms; t.Reserve != buildsize.FlatPrice || !slices.Equal(got, []int64{0, short.Milliseconds()}) {
+		if got, t := r.declared(0), r.farm.Builds()[0].Terms; t.Reserve != buildsize.FlatPrice || !slices.Equal(got, []int64{buildsize.FirstGuess.Milliseconds(), short.Milliseconds()}) {
 			r.Errorf("the builds declare %v ms, and the first offers %v", got, t.Reserve)
 		}
 	})
