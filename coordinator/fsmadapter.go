@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/farmclock"
 	"gavel/coordinator/selfcheck"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
@@ -22,6 +23,7 @@ type machine struct {
 	durable func(index uint64) error
 	hashes  *selfcheck.Hashes
 	states  *monthstate.Keeper
+	outage  *farmclock.Outage
 }
 
 var _ consensus.FSM = machine{}
@@ -31,6 +33,7 @@ func (m machine) Apply(l *raft.Log) any {
 	defer exitAtOtherDraft()
 	outcomes := m.FSM.Apply(l.Index, l.Data)
 	m.hashes.Add(m.Applied())
+	m.Read(func(s *raftfsm.State) { m.outage.Hear(s, l.Data, outcomes) })
 	m.states.Capture(m.FSM.Snapshot)
 	return outcomes
 }

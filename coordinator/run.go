@@ -115,6 +115,7 @@ type node struct {
 	evidence   *logpublisher.Publisher
 	fsm        *raftfsm.FSM
 	clock      farmclock.Clock
+	outage     *farmclock.Outage
 	health     *health.Server
 	catchUp    catchUp
 	vitals     atomic.Pointer[selfcheck.Monitor] // nil while the node starts
@@ -187,6 +188,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	}
 	n.onStop(file.Close)
 	n.log = log.With("node", c.Name)
+	n.outage = farmclock.NewOutage(n.log)
 	defer n.reportStart()()
 	g, err := LoadGenesis(c.Genesis)
 	if err != nil {
@@ -280,7 +282,7 @@ func ignoreClosed(err error) error {
 func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node, error) {
 	c := &n.config
 	config := consensus.Config{
-		Dir: c.raftDir(), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes, n.states}, Forwarder: links, Log: raftLog(n.log),
+		Dir: c.raftDir(), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes, n.states, n.outage}, Forwarder: links, Log: raftLog(n.log),
 		Tick: time.Duration(g.Params.TickMillis) * time.Millisecond,
 		Pending: func() (pending bool) {
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
@@ -295,9 +297,12 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			return unhurried
 		},
 		// Deadlines pause while workers cannot fetch or deliver files, or cannot reach the leader.
-		Paused: func() bool {
-			v := n.vitals.Load()
-			return n.stores.Outage() != nil || v != nil && v.Deaf()
+		Paused: func(unwritten time.Duration) (paused bool) {
+			if v := n.vitals.Load(); n.stores.Outage() != nil || v != nil && v.Deaf() {
+				return true
+			}
+			n.fsm.Read(func(s *raftfsm.State) { paused = n.outage.Pauses(s, unwritten) })
+			return paused
 		},
 		Doubt: n.tickDoubt,
 		Unrenewed: func() (found bool) {
@@ -409,6 +414,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))
 	n.startLoop(n.service.CallRoll) // stops before the gRPC server, so that workers cut off by the shutdown do not count as absent
+	n.startLoop(func(ctx context.Context) { n.service.CallAsked(ctx, n.outage.Asks()) })
 	n.watchFleet()
 	n.addCandidateCopy("the archive of builds", n.archiveCopier())
 	n.addCandidateCopy("the blobs", files.mirror.CopyAll)

@@ -24,6 +24,10 @@ const failoverTime = 3300 * time.Millisecond
 // deliveries finish sooner and need no heartbeat.
 const soonBeat = 100 * time.Millisecond
 
+// retryBeat is the longest pause after a heartbeat that did not reach the farm. After an outage the farm waits only a few
+// seconds for its workers, however long their timeout is.
+const retryBeat = time.Second
+
 // beatEvery returns the time between two heartbeats. This is a third of the timeout, or less if the worker
 // would otherwise have no time to switch to another coordinator (see failoverTime). If that would mean more than one
 // heartbeat a second, the interval stays at a third, because each heartbeat adds a permanent entry to the
@@ -49,9 +53,15 @@ func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, time
 	}
 	go func() {
 		defer close(ended)
-		for wait := first; retry.Pause(ctx, wait); wait = every {
-			if err := h.sendOne(ctx, buildID, assignment, lasts-every); err != nil && ctx.Err() == nil {
-				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(assignment), "why", err)
+		for wait := first; retry.Pause(ctx, wait); {
+			wait = every
+			err := h.sendOne(ctx, buildID, assignment, lasts-every)
+			if err == nil || ctx.Err() != nil {
+				continue
+			}
+			h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(assignment), "why", err)
+			if !refused(err) {
+				wait = min(every, retryBeat)
 			}
 		}
 	}()

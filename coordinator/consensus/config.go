@@ -83,8 +83,9 @@ type Config struct {
 	// Unhurried, if set, reports whether these commands can be delayed because nothing waits for them. The leader then
 	// holds them back briefly, so that they share a Raft entry with later commands.
 	Unhurried func([]build.Command) bool
-	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
-	Paused func() bool
+	// Paused, if set, reports whether farm time must stand still. Ticks then add no time. unwritten is the farm time
+	// that has passed since the last tick.
+	Paused func(unwritten time.Duration) bool
 	// Doubt, if set, returns how much of the wall-clock time may come from jumps of the leader's clock. The results become
 	// DoubtMillis and RecentDoubtMillis of build.Tick.
 	Doubt func() (millis, recentMillis int64)

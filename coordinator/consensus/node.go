@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -180,7 +181,9 @@ func (n *Node) start(trans transport) {
 	n.restart.unrenewed = n.config.Unrenewed
 	n.ticker = &ticker{
 		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, changed: n.config.FSM.Changed,
-		paused:  func() bool { return n.restart.pausesTime() || n.config.Paused != nil && n.config.Paused() },
+		paused: func(unwritten time.Duration) bool {
+			return n.restart.pausesTime() || n.config.Paused != nil && n.config.Paused(unwritten)
+		},
 		leading: n.raft.LeaderCh(), propose: n.tick, flush: n.flushTime, doubt: n.config.Doubt,
 	}
 	n.loops.Go(n.batchLoop)

@@ -19,7 +19,7 @@ type ticker struct {
 	interval time.Duration
 	pending  func() bool
 	due      func() time.Duration                // farm time until the next deadline; nil counts as 0
-	paused   func() bool                         // may be nil
+	paused   func(unwritten time.Duration) bool  // may be nil
 	doubt    func() (millis, recentMillis int64) // may be nil
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
@@ -89,7 +89,16 @@ func (t *ticker) accumulate(stands bool) {
 	t.last, t.owed, t.skipped = t.last.Add(passed), t.owed+step, t.skipped+passed-step
 }
 
-func (t *ticker) stands() bool { return t.paused != nil && t.paused() }
+// stands reports whether farm time is paused.
+func (t *ticker) stands() bool {
+	t.mu.Lock()
+	unwritten := t.owed
+	if !t.last.IsZero() {
+		unwritten += min(time.Since(t.last), maxStep)
+	}
+	t.mu.Unlock()
+	return t.paused != nil && t.paused(unwritten)
+}
 
 // untilNext updates the elapsed time, and returns how long the next tick can be delayed if no command arrives.
 func (t *ticker) untilNext(elected time.Time) time.Duration {

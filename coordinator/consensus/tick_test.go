@@ -73,7 +73,7 @@ func (b *tickBench) take() []int64 {
 func runTicker(t *testing.T, play func(b *tickBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &tickBench{ch: make(chan struct{}), begin: time.Now(), leading: make(chan bool, 1)}
-		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: b.paused.Load, changed: b.changed, leading: b.leading, propose: b.propose}
+		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: func(time.Duration) bool { return b.paused.Load() }, changed: b.changed, leading: b.leading, propose: b.propose}
 		tk.flush = func(context.Context) { _ = b.propose(tk.nextTick(false)) }
 		b.ticker = tk
 		ctx, cancel := context.WithCancel(t.Context())

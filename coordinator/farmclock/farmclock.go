@@ -1,5 +1,6 @@
 // Package farmclock estimates farm time between ticks. While every deadline is far, the leader counts time without
-// writing it, so the time in the farm state lags by up to hours. The package never changes that state.
+// writing it, so the time in the farm state lags by up to hours. The package also decides when farm time stands still
+// because the workers cannot be heard. It never changes the farm state.
 package farmclock
 
 import (

@@ -110,6 +110,19 @@ func (s *Server) CallRoll(ctx context.Context) {
 	}
 }
 
+// CallAsked runs a roll call for each list of workers from asked, until ctx ends. The leader asks for one when it suspects
+// an outage.
+func (s *Server) CallAsked(ctx context.Context, asked <-chan []build.ID) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case workers := <-asked:
+			s.proposeRollCall(ctx, workers, false)
+		}
+	}
+}
+
 // isExpectedPresent reports whether the farm considers a worker present.
 func isExpectedPresent(st *raftfsm.State, worker build.ID) bool {
 	_, registered := st.Worker(worker)
@@ -185,11 +198,11 @@ func (s *Server) proposeRollCall(ctx context.Context, workers []build.ID, closed
 		}
 		if err != nil {
 			if ctx.Err() == nil {
-				s.Log.Warn("workers without a connection were not called", "workers", len(some), "error", err)
+				s.Log.Warn("a roll call failed", "workers", len(some), "error", err)
 			}
 			return false
 		}
-		s.Log.Info("called workers without a connection", "workers", len(some))
+		s.Log.Info("began a roll call", "workers", len(some))
 	}
 	return true
 }

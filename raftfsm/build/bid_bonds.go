@@ -36,7 +36,7 @@ func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 func (b *Build) forfeitBid(e *Env, bid *Bid) {
 	fine := b.Stake
 	if b.Rules.Has(RuleFinesFollowPay) {
-		fine = b.lateFine(e, max(e.Params.RevealMillis, revealWaitMillis+1))
+		fine = b.lateFine(e, max(e.Params.RevealMillis, RevealWaitMillis+1))
 	}
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		var ok bool
@@ -49,11 +49,11 @@ func (b *Build) forfeitBid(e *Env, bid *Bid) {
 }
 
 // lateFine returns the fine for a bidder that reveals its bid late. The argument is the time since the bidding closed.
-// The first two seconds (revealWaitMillis) are free. After that, each started worker timeout costs one validator's fee,
+// The first two seconds (RevealWaitMillis) are free. After that, each started worker timeout costs one validator's fee,
 // because the whole auction has waited for this bidder. There is no fine before RuleLateBidFined.
 func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	p := e.Params
-	late := afterMillis - revealWaitMillis
+	late := afterMillis - RevealWaitMillis
 	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
 		return 0
 	}

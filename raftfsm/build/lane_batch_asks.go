@@ -201,10 +201,10 @@ func (p *Epoch) MustOpen(worker ID) bool {
 // Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
 // and their workers have the usual time to open them and keep their bonds. docs/spec/PROTOCOL.md, 10.3.
 
-// revealWaitMillis is how long a pool waits for workers to reveal their sealed price offers, before it checks whether it
+// RevealWaitMillis is how long a pool waits for workers to reveal their sealed price offers, before it checks whether it
 // can continue without the missing ones. Since RulesGuarded it is also how long a bidder may take to reveal its bid
 // without a fine.
-const revealWaitMillis = 2_000
+const RevealWaitMillis = 2_000
 
 // LateAsk is a sealed ask that was not revealed in time, so that its epoch continued without it. A worker has at most
 // one late ask in a pool.
@@ -265,7 +265,7 @@ func (p *Epoch) Opens(worker ID) uint64 {
 func (p *Epoch) beginOpening(e *Env) {
 	p.State, p.Deadline = EpochOpening, e.Now+e.Params.RevealMillis
 	if e.Rules.Has(RuleLateAsks) {
-		p.OpenedAt, p.Deadline = e.Now, min(p.Deadline, e.Now+revealWaitMillis)
+		p.OpenedAt, p.Deadline = e.Now, min(p.Deadline, e.Now+RevealWaitMillis)
 	}
 }
 
@@ -274,7 +274,7 @@ func (p *Epoch) beginOpening(e *Env) {
 func (p *Epoch) expireOpening(e *Env) {
 	if until := p.OpenedAt + e.Params.RevealMillis; e.Rules.Has(RuleLateAsks) && e.Now < until {
 		if !p.canGoOn(e) {
-			p.Deadline = min(until, e.Now+revealWaitMillis)
+			p.Deadline = min(until, e.Now+RevealWaitMillis)
 			return
 		}
 		for _, a := range p.Asks {
