@@ -158,6 +158,11 @@ func (ps *participants) stakeLimitOf(worker ID) escrow.Credits {
 	return escrow.MaxCredits
 }
 
+// Rests reports whether a worker has set build.RestingLimit.
+func (s *State) Rests(worker ID) bool {
+	return s.participants.stakeLimitOf(worker) == build.RestingLimit
+}
+
 func (ps *participants) codeLimits(c *wire.Coder) {
 	codeByID(c, &ps.limits, MaxAccounts, func(l *stakeLimit) ID { return l.Worker })
 }

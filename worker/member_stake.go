@@ -127,7 +127,7 @@ const rulesLook = 10 * time.Second
 // build.
 func (w *worker) limitRisk(ctx context.Context) error {
 	maximum := escrow.Credits(w.config.MaxStake)
-	_, err := w.cluster.Do(ctx, build.TypeLimit, &build.Limit{Most: maximum})
+	_, err := w.cluster.Do(ctx, build.TypeLimit, &build.Limit{Most: w.stakeLimit(w.latest.Load())})
 	var r *api.RefusedError
 	if errors.As(err, &r) && r.Code == build.CodeMalformed {
 		if maximum > 0 && !w.unlimited.Swap(true) {

@@ -29,6 +29,8 @@ const (
 	dutyDrain      dutyKind = "drain"
 	dutyStake      dutyKind = "stake"
 	dutyLimit      dutyKind = "limit"
+	dutyRest       dutyKind = "rest"
+	dutyResume     dutyKind = "resume"
 	dutyHost       dutyKind = "host"
 	dutyBid        dutyKind = "bid"
 	dutyReveal     dutyKind = "reveal"

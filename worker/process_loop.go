@@ -51,6 +51,7 @@ type worker struct {
 
 	deferred   deferrals // used only by loop
 	leftOut    []string  // the farm's reasons that were logged last; used only by loop
+	resting    bool      // a rest was logged last, and not its end; used only by loop
 	attendance attendance
 	slash      slashStop
 	recovery   [96]byte // the group key of the farm's newest recovery; used only by follow
@@ -167,6 +168,7 @@ func (w *worker) storeDuties(a *gavelv1.Assignments) {
 func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	var ds []duty
 	w.logLeftOut(a)
+	w.logRest(a.Standing.GetRest())
 	w.updateOffer() // it depends on the farm's rules
 	// The worker registers once in each process, because its class, slots or fee may have changed since the
 	// last start.
@@ -195,6 +197,7 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	}
 	ds = w.askedHealth(ds, a)
 	ds = w.askedDrain(ds, a)
+	ds = w.askedRest(ds, a)
 	ds = w.askedRefill(ds)
 	ds = w.askedAttendance(ds, a)
 	ds = w.askedAssignments(ds, a)

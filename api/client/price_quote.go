@@ -144,7 +144,7 @@ func (d *draft) splitBySize(workers []*gavelv1.Worker) (large []*gavelv1.Worker,
 func quoteRate(d *draft, market *build.Market, large []*gavelv1.Worker, q *Quote) {
 	present := map[string]bool{}
 	for _, w := range large {
-		present[string(w.Id)] = !w.Absent && !w.Draining
+		present[string(w.Id)] = !w.Absent && !w.Draining && w.Rest == nil
 	}
 	e, rules := market.Estimate(d.rules, d.terms, func(worker build.ID) bool { return present[string(worker[:])] }), &d.rules.Rate
 	q.Rate, q.ValidatorRate, q.CPUMillis = int64(e.Rate), int64(rules.ValidatorRate), rules.PaidCPUMillis(d.terms.Size)

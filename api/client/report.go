@@ -165,6 +165,7 @@ type Report struct {
 
 	MaxPrice    int64               `json:"-"` // the most that the builder could be paid
 	Chance      uint32              `json:"-"` // if above 1, the builder is drawn among so many of the best bids
+	AllFines    []display.Fine      `json:"-"` // Fined and Lapsed together, with their causes
 	Commitments display.Commitments `json:"-"` // set after the verdict
 
 	flaky      bool // the command succeeded in one run and failed in another
@@ -264,6 +265,7 @@ func NewReport(b *gavelv1.Build) *Report {
 			r.Lapsed = append(r.Lapsed, Fine{Worker: t.From, Amount: t.Amount})
 		}
 	}
+	r.AllFines = display.Fines(b)
 	for _, x := range b.Opened {
 		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score, Skipped: x.Skipped})
 	}

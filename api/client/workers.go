@@ -28,7 +28,7 @@ type Worker struct {
 	Pool     string `json:"pool"`
 	Class    string `json:"class"`
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
-	// sick, suspended, or removed.
+	// sick, suspended, resting, or removed.
 	State string `json:"state"`
 	// Sick names the part of the worker that has failed: disk, engine or sandbox. It is "unknown" if the only sign of a
 	// failure is that the worker offers no platform.
@@ -61,6 +61,11 @@ type Worker struct {
 	// workers then outvoted that answer. LastOutvotedShift is the id of the last such build.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
+	// RestReason says why the worker takes no new builds in pools with prices until RestEndsWallMillis, in Unix
+	// milliseconds. RestBuild is the build that caused the rest. All are left out unless the worker rests.
+	RestReason         string `json:"rest_reason,omitempty"`
+	RestBuild          string `json:"rest_build,omitempty"`
+	RestEndsWallMillis int64  `json:"rest_ends_wall_millis,omitempty"`
 	// DrainedByAdmin says that the worker takes no work until the admin resumes it.
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
 	// TwinWallMillis is the last time, in Unix milliseconds, at which two processes used the worker's key at once; 0 means never.
@@ -98,6 +103,7 @@ const (
 	WorkerAbsent    = "absent"
 	WorkerSick      = "sick"
 	WorkerSuspended = "suspended"
+	WorkerResting   = "resting"
 	WorkerRemoved   = "removed"
 )
 
@@ -125,6 +131,8 @@ func workerState(w *gavelv1.Worker) string {
 		return WorkerDraining
 	case w.Suspended:
 		return WorkerSuspended
+	case w.Rest != nil:
+		return WorkerResting
 	case w.Engaged >= max(1, w.Slots): // an older coordinator does not report slots
 		return WorkerBusy
 	}
@@ -158,6 +166,7 @@ func workerOf(w *gavelv1.Worker) *Worker {
 		State: workerState(w), Sick: failedPart(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
 		Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 		OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
+		RestReason: w.Rest.GetReason(), RestBuild: hex.EncodeToString(w.Rest.GetBuild()), RestEndsWallMillis: w.Rest.GetUntilWallMillis(),
 		DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
 		Release: w.Sandbox.GetRelease(), Profiles: w.Sandbox.GetProfiles(), LeftOut: w.LeftOut,
 		CPUMillis: w.CpuMillis, MemoryBytes: w.MemoryBytes, UsedCPUMillis: w.UsedCpuMillis, UsedMemoryBytes: w.UsedMemoryBytes,

@@ -237,6 +237,8 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 		return hindrance{"sick, with a failed " + sick + " (gavel worker list)", true}
 	case w.Draining:
 		return hindrance{"draining, so not taking new work", true}
+	case !private && st.Rests(w.ID):
+		return hindrance{"resting after a run that hit a limit (gavel worker list)", true}
 	case private && st.Suspended(w.ID):
 		return hindrance{"suspended for wrong results (gavel worker list)", true}
 	case !w.Offers(b.Terms.Platform):

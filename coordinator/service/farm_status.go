@@ -212,6 +212,9 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			}
 			shown.Stake, shown.StakeNeeded = int64(st.WholeStake(w.ID)), int64(s.Standings.Needed(st, w))
 			shown.Slashes = s.Standings.Slashes(st, w.ID)
+			if st.Rests(w.ID) {
+				shown.Rest = s.Standings.Rest(st, w.ID, time.Now())
+			}
 			showPresence(st, w, shown)
 			out.Workers = append(out.Workers, shown)
 		}

@@ -74,6 +74,8 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 		var again <-chan time.Time
 		if now.Attendance.GetNeeding() > 0 { // poll, because a build can stop needing this worker without waking this stream
 			again = time.After(needingEvery)
+		} else if now.Standing.GetRest() != nil || now.Standing.GetRests() { // no entry marks the end of a rest
+			again = time.After(restEvery)
 		}
 		select {
 		case <-changed:

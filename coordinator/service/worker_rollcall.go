@@ -28,6 +28,8 @@ const (
 	// needingEvery is how often Work recounts the builds that still need a draining worker, for example because
 	// they may yet choose it as a validator.
 	needingEvery = 200 * time.Millisecond
+	// restEvery is how often Work checks whether a worker's rest is over, or whether its pool needs the worker back.
+	restEvery = 5 * time.Second
 )
 
 // connections tracks the workers that have an open assignment stream to this coordinator.

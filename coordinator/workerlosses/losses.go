@@ -99,6 +99,7 @@ func lossReason(b *build.Build, worker build.ID, purpose string) (kind, reason s
 		return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && so(&a) })
 	}
 	differs = b.Verdict != 0 && ran(func(a *build.Attempt) bool { return a.State == build.AttemptOpened && a.Result() != b.Delivered })
+	limited := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && a.Opening.Summary.Status.ResourceLimit() })
 	switch {
 	case purpose == "silence":
 		return kindFine, silent, false
@@ -114,8 +115,8 @@ func lossReason(b *build.Build, worker build.ID, purpose string) (kind, reason s
 		return kindSlash, "a panel of other workers has convicted it of a wrong result", differs
 	case ran(func(a *build.Attempt) bool { return a.LackedBytes }):
 		return kindFine, "it named the right result, but did not have its files", false
-	case differs && ran(func(a *build.Attempt) bool { return a.Opening.Summary.Status.ResourceLimit() }):
-		return kindFine, "its run hit a limit of time or memory, and other runs did not", true
+	case differs && limited >= 0:
+		return kindFine, limitReason(b.Attempts[limited].Opening.Summary.Status), true
 	case differs:
 		return kindFine, "its result differed from that of the other workers, as when a test is flaky", true
 	case purpose == "failure" && b.Price < 0:

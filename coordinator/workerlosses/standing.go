@@ -1,6 +1,7 @@
 // Package workerlosses records each worker's most recent losses with their reasons, and how much of its available credits
 // it has earned. The farm state has neither. The package follows the Raft entries that this coordinator applies, and
-// decides nothing. A coordinator that skipped entries by loading a snapshot may know fewer losses than its peers.
+// advises a worker that alone fails at a limit to rest. It changes no farm state. A coordinator that skipped
+// entries by loading a snapshot may know fewer losses than its peers.
 package workerlosses
 
 import (
@@ -59,7 +60,10 @@ type saved struct {
 type account struct {
 	Available, Earnings escrow.Credits
 	Losses              []*gavelv1.Loss
+	Rest                *rest `json:",omitempty"` // replaced, and never changed
 }
+
+func keyOf(worker build.ID) string { return hex.EncodeToString(worker[:]) }
 
 // Open reads a Book from its file. It starts with an empty Book if the file is missing or damaged.
 func Open(path string, log *slog.Logger) *Book {
@@ -131,6 +135,7 @@ func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
 		own.Losses = own.Losses[max(0, len(own.Losses)-maxLosses):]
 		retry.Wake(b.lost)
 	}
+	b.beginRests(st, a)
 }
 
 // account returns a worker's record for the caller to modify. The record is a copy that replaces the old one, because
@@ -149,7 +154,7 @@ func (b *Book) account(st *raftfsm.State, worker build.ID) *account {
 		})
 		b.sweepAt = 2 * len(b.saved.Workers)
 	}
-	key, own := hex.EncodeToString(worker[:]), new(account)
+	key, own := keyOf(worker), new(account)
 	if old := b.saved.Workers[key]; old != nil {
 		*own = *old
 	}
@@ -169,13 +174,15 @@ func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Sta
 	out := &gavelv1.Standing{
 		Index: st.Index(), Recovery: recovery[:], Stake: int64(st.WholeStake(worker)), StakeNeeded: int64(b.Needed(st, w)), Withdrawing: unbonding > 0,
 	}
+	out.Rest = b.Rest(st, worker, time.Now())
+	out.Rests = st.Rests(worker)
 	_, by := st.PenaltyPoints(worker)
 	if st.Suspended(worker) {
 		out.SuspendedBy = by[:]
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if own := b.saved.Workers[hex.EncodeToString(worker[:])]; own != nil && b.saved.Recovery == recovery {
+	if own := b.saved.Workers[keyOf(worker)]; own != nil && b.saved.Recovery == recovery {
 		now, _ := st.Ledger().Account(worker)
 		out.Earnings = int64(min(own.Earnings, now.Available))
 		for _, l := range own.Losses {

@@ -85,6 +85,10 @@ type Limit struct{ Most escrow.Credits }
 // Code encodes or decodes the value in its canonical form.
 func (m *Limit) Code(c *wire.Coder) { c.I64((*int64)(&m.Most)) }
 
+// RestingLimit is the Limit of a worker that rests. No build with a price needs so little stake, so the worker gets
+// none. The rules treat it like any other limit. Unlike a drain, it cannot be confused with the owner's own choice.
+const RestingLimit escrow.Credits = 1
+
 // Stake moves credits from available to stake. A negative amount moves them back after
 // the unbonding time.
 type Stake struct{ Amount escrow.Credits }

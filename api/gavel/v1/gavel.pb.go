@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -4906,6 +4906,7 @@ type Worker struct {
 	MemoryBytes       uint64                 `protobuf:"varint,781,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`               // likewise
 	UsedCpuMillis     uint64                 `protobuf:"varint,782,opt,name=used_cpu_millis,json=usedCpuMillis,proto3" json:"used_cpu_millis,omitempty"`       // that the builds counted in engaged have declared; a build that declares nothing has one processor
 	UsedMemoryBytes   uint64                 `protobuf:"varint,783,opt,name=used_memory_bytes,json=usedMemoryBytes,proto3" json:"used_memory_bytes,omitempty"` // likewise; such a build has 2 GiB
+	Rest              *Rest                  `protobuf:"bytes,1160,opt,name=rest,proto3" json:"rest,omitempty"`                                                // set while it rests
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -5176,6 +5177,13 @@ func (x *Worker) GetUsedMemoryBytes() uint64 {
 		return x.UsedMemoryBytes
 	}
 	return 0
+}
+
+func (x *Worker) GetRest() *Rest {
+	if x != nil {
+		return x.Rest
+	}
+	return nil
 }
 
 // Sandbox is what a worker states about its program.
@@ -5640,6 +5648,8 @@ type Standing struct {
 	Earnings      int64                  `protobuf:"varint,6,opt,name=earnings,proto3" json:"earnings,omitempty"`                          // the part of its available credits that the worker has earned
 	SuspendedBy   []byte                 `protobuf:"bytes,7,opt,name=suspended_by,json=suspendedBy,proto3" json:"suspended_by,omitempty"`  // the build for which it is suspended; empty if it is not
 	Losses        []*Loss                `protobuf:"bytes,8,rep,name=losses,proto3" json:"losses,omitempty"`                               // oldest first: in a stream's first message the newest ones, then each new one
+	Rest          *Rest                  `protobuf:"bytes,1160,opt,name=rest,proto3" json:"rest,omitempty"`                                // set while the worker should take no new work in pools with prices
+	Rests         bool                   `protobuf:"varint,1161,opt,name=rests,proto3" json:"rests,omitempty"`                             // the worker has set its stake limit to one micro-credit, and so gets no such work
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5730,6 +5740,89 @@ func (x *Standing) GetLosses() []*Loss {
 	return nil
 }
 
+func (x *Standing) GetRest() *Rest {
+	if x != nil {
+		return x.Rest
+	}
+	return nil
+}
+
+func (x *Standing) GetRests() bool {
+	if x != nil {
+		return x.Rests
+	}
+	return false
+}
+
+// Rest is a pause of a worker whose run hit a limit while the other workers finished the build.
+type Rest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Build           []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
+	Reason          string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // for a person
+	Millis          int64                  `protobuf:"varint,3,opt,name=millis,proto3" json:"millis,omitempty"` // the whole length
+	UntilWallMillis int64                  `protobuf:"varint,4,opt,name=until_wall_millis,json=untilWallMillis,proto3" json:"until_wall_millis,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Rest) Reset() {
+	*x = Rest{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rest) ProtoMessage() {}
+
+func (x *Rest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rest.ProtoReflect.Descriptor instead.
+func (*Rest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *Rest) GetBuild() []byte {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *Rest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Rest) GetMillis() int64 {
+	if x != nil {
+		return x.Millis
+	}
+	return 0
+}
+
+func (x *Rest) GetUntilWallMillis() int64 {
+	if x != nil {
+		return x.UntilWallMillis
+	}
+	return 0
+}
+
 // Loss is stake that a worker has lost, or owes.
 type Loss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5749,7 +5842,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5761,7 +5854,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5774,7 +5867,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -5862,7 +5955,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +5967,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +5980,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -5951,7 +6044,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5963,7 +6056,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5976,7 +6069,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -6074,7 +6167,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6086,7 +6179,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6099,7 +6192,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -6231,7 +6324,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6243,7 +6336,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6256,7 +6349,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -6313,7 +6406,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6418,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6431,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -6579,7 +6672,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6591,7 +6684,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6604,7 +6697,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -6654,7 +6747,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6666,7 +6759,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6679,7 +6772,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -6719,7 +6812,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6731,7 +6824,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6744,7 +6837,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -6765,7 +6858,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6777,7 +6870,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6790,7 +6883,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -6822,7 +6915,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6834,7 +6927,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6847,7 +6940,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 type ReadLogRequest struct {
@@ -6862,7 +6955,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6874,7 +6967,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6887,7 +6980,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -6931,7 +7024,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7036,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7049,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -7007,7 +7100,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7019,7 +7112,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7032,7 +7125,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -7079,7 +7172,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7184,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7104,7 +7197,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -7128,7 +7221,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7140,7 +7233,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7153,7 +7246,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -7207,7 +7300,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7219,7 +7312,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7232,7 +7325,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -7253,7 +7346,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7265,7 +7358,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7278,7 +7371,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -7310,7 +7403,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7322,7 +7415,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7335,7 +7428,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 type AttestationsResponse struct {
@@ -7358,7 +7451,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7370,7 +7463,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7383,7 +7476,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -7469,7 +7562,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7481,7 +7574,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7494,7 +7587,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Attestation) GetName() string {
@@ -7556,7 +7649,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7568,7 +7661,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7581,7 +7674,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Image) GetNames() []string {
@@ -7685,7 +7778,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7697,7 +7790,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7710,7 +7803,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -7741,7 +7834,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7753,7 +7846,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7766,7 +7859,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -7820,7 +7913,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7832,7 +7925,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7845,7 +7938,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -7864,7 +7957,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7876,7 +7969,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7889,7 +7982,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -7908,7 +8001,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +8013,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8026,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -7952,7 +8045,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7964,7 +8057,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7977,7 +8070,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -8000,7 +8093,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8105,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8118,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -8054,7 +8147,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8066,7 +8159,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8079,7 +8172,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -8105,7 +8198,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8117,7 +8210,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8130,7 +8223,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -8151,7 +8244,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8163,7 +8256,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8176,7 +8269,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -8209,7 +8302,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8221,7 +8314,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8234,7 +8327,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -8254,7 +8347,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8266,7 +8359,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8279,7 +8372,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -8308,7 +8401,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8320,7 +8413,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8333,7 +8426,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -8377,7 +8470,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +8482,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +8495,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -8448,7 +8541,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8460,7 +8553,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8473,7 +8566,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97}
 }
 
 type VouchRequest struct {
@@ -8489,7 +8582,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8594,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8607,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -8563,7 +8656,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8668,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,7 +8681,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -8621,7 +8714,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8633,7 +8726,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8646,7 +8739,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{99}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -8667,7 +8760,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[102]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8679,7 +8772,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[102]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9199,7 +9292,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"waitMillis\x12#\n" +
 	"\rforget_millis\x18\x04 \x01(\x03R\fforgetMillis\x12\x18\n" +
 	"\asponsor\x18\x05 \x01(\tR\asponsor\x12\x14\n" +
-	"\x05payee\x18\x06 \x01(\tR\x05payee\"\xb4\b\n" +
+	"\x05payee\x18\x06 \x01(\tR\x05payee\"\xd9\b\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9236,7 +9329,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"cpu_millis\x18\x8c\x06 \x01(\rR\tcpuMillis\x12\"\n" +
 	"\fmemory_bytes\x18\x8d\x06 \x01(\x04R\vmemoryBytes\x12'\n" +
 	"\x0fused_cpu_millis\x18\x8e\x06 \x01(\x04R\rusedCpuMillis\x12+\n" +
-	"\x11used_memory_bytes\x18\x8f\x06 \x01(\x04R\x0fusedMemoryBytes\"?\n" +
+	"\x11used_memory_bytes\x18\x8f\x06 \x01(\x04R\x0fusedMemoryBytes\x12#\n" +
+	"\x04rest\x18\x88\t \x01(\v2\x0e.gavel.v1.RestR\x04rest\"?\n" +
 	"\aSandbox\x12\x1a\n" +
 	"\bprofiles\x18\x01 \x03(\tR\bprofiles\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\"i\n" +
@@ -9280,7 +9374,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x17\n" +
 	"\alog_key\x18\x03 \x01(\fR\x06logKey\x12\x1b\n" +
 	"\tlog_bytes\x18\x04 \x01(\x03R\blogBytes\x12!\n" +
-	"\fonly_reports\x18\x05 \x01(\bR\vonlyReports\"\xfe\x01\n" +
+	"\fonly_reports\x18\x05 \x01(\bR\vonlyReports\"\xba\x02\n" +
 	"\bStanding\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1a\n" +
 	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x14\n" +
@@ -9289,7 +9383,14 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vwithdrawing\x18\x05 \x01(\bR\vwithdrawing\x12\x1a\n" +
 	"\bearnings\x18\x06 \x01(\x03R\bearnings\x12!\n" +
 	"\fsuspended_by\x18\a \x01(\fR\vsuspendedBy\x12&\n" +
-	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xff\x01\n" +
+	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\x12#\n" +
+	"\x04rest\x18\x88\t \x01(\v2\x0e.gavel.v1.RestR\x04rest\x12\x15\n" +
+	"\x05rests\x18\x89\t \x01(\bR\x05rests\"x\n" +
+	"\x04Rest\x12\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06millis\x18\x03 \x01(\x03R\x06millis\x12*\n" +
+	"\x11until_wall_millis\x18\x04 \x01(\x03R\x0funtilWallMillis\"\xff\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
 	"\vwall_millis\x18\x02 \x01(\x03R\n" +
@@ -9591,7 +9692,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -9654,64 +9755,65 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Assignments)(nil),           // 58: gavel.v1.Assignments
 	(*WantedLog)(nil),             // 59: gavel.v1.WantedLog
 	(*Standing)(nil),              // 60: gavel.v1.Standing
-	(*Loss)(nil),                  // 61: gavel.v1.Loss
-	(*Attendance)(nil),            // 62: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 63: gavel.v1.AskDuty
-	(*Auction)(nil),               // 64: gavel.v1.Auction
-	(*ValueStep)(nil),             // 65: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 66: gavel.v1.Lease
-	(*Upload)(nil),                // 67: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 68: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 69: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 70: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 71: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 72: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 73: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 74: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 75: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 76: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 77: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 78: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 79: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 80: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 81: gavel.v1.Attestation
-	(*Image)(nil),                 // 82: gavel.v1.Image
-	(*ImageLayer)(nil),            // 83: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 84: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 85: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 86: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 87: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 88: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 89: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 90: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 91: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 92: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 93: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 94: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 95: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 96: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 97: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 98: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 99: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 100: gavel.v1.ArchivedResponse
-	nil,                           // 101: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 102: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 103: gavel.v1.RowChecks.Row
-	nil,                           // 104: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 105: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 106: gavel.v1.ValidatorDraw
+	(*Rest)(nil),                  // 61: gavel.v1.Rest
+	(*Loss)(nil),                  // 62: gavel.v1.Loss
+	(*Attendance)(nil),            // 63: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 64: gavel.v1.AskDuty
+	(*Auction)(nil),               // 65: gavel.v1.Auction
+	(*ValueStep)(nil),             // 66: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 67: gavel.v1.Lease
+	(*Upload)(nil),                // 68: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 69: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 70: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 71: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 72: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 73: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 74: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 75: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 76: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 77: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 78: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 79: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 80: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 81: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 82: gavel.v1.Attestation
+	(*Image)(nil),                 // 83: gavel.v1.Image
+	(*ImageLayer)(nil),            // 84: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 85: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 86: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 87: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 88: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 89: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 90: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 91: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 92: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 93: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 94: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 95: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 96: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 97: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 98: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 99: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 100: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 101: gavel.v1.ArchivedResponse
+	nil,                           // 102: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 103: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 104: gavel.v1.RowChecks.Row
+	nil,                           // 105: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 106: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 107: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,   // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10,  // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	18,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	101, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	102, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14,  // 4: gavel.v1.PoolsRequest.departure:type_name -> gavel.v1.Departure
 	17,  // 5: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	15,  // 6: gavel.v1.PoolsResponse.forecast:type_name -> gavel.v1.DepartureForecast
 	13,  // 7: gavel.v1.PoolsResponse.obstacle:type_name -> gavel.v1.Obstacle
 	10,  // 8: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	102, // 9: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	103, // 9: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	30,  // 10: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	31,  // 11: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	29,  // 12: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -9722,9 +9824,9 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11,  // 17: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	24,  // 18: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	23,  // 19: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	106, // 20: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	65,  // 21: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	103, // 22: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	107, // 20: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	66,  // 21: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	104, // 22: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	22,  // 23: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	38,  // 24: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	36,  // 25: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
@@ -9735,103 +9837,105 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	48,  // 30: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
 	47,  // 31: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
 	37,  // 32: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
-	104, // 33: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	105, // 34: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	105, // 33: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	106, // 34: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
 	54,  // 35: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
 	53,  // 36: gavel.v1.WorkersResponse.invitations:type_name -> gavel.v1.ReusableInvitation
 	56,  // 37: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	61,  // 38: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	62,  // 38: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
 	55,  // 39: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	55,  // 40: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	64,  // 41: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	66,  // 42: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	67,  // 43: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	63,  // 44: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	62,  // 45: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	55,  // 46: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	60,  // 47: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	59,  // 48: gavel.v1.Assignments.logs:type_name -> gavel.v1.WantedLog
-	61,  // 49: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	65,  // 50: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11,  // 51: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11,  // 52: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	81,  // 53: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	83,  // 54: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	83,  // 55: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	82,  // 56: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	82,  // 57: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	95,  // 58: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,   // 59: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	55,  // 60: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,   // 61: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	19,  // 62: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	21,  // 63: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	21,  // 64: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	32,  // 65: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	34,  // 66: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	45,  // 67: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	51,  // 68: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12,  // 69: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	57,  // 70: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	68,  // 71: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	72,  // 72: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	74,  // 73: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	76,  // 74: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	70,  // 75: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	39,  // 76: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	41,  // 77: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	21,  // 78: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	84,  // 79: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	85,  // 80: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	87,  // 81: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	89,  // 82: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	91,  // 83: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	93,  // 84: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	96,  // 85: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	98,  // 86: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	78,  // 87: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	49,  // 88: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	21,  // 89: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,   // 90: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,   // 91: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,   // 92: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,   // 93: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	20,  // 94: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	22,  // 95: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	22,  // 96: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	33,  // 97: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	35,  // 98: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	46,  // 99: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	52,  // 100: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	16,  // 101: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	58,  // 102: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	69,  // 103: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	73,  // 104: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	75,  // 105: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	77,  // 106: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	71,  // 107: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	40,  // 108: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	42,  // 109: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	80,  // 110: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	82,  // 111: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	86,  // 112: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	88,  // 113: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	90,  // 114: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	92,  // 115: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	94,  // 116: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	97,  // 117: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	99,  // 118: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	79,  // 119: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	50,  // 120: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	100, // 121: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,   // 122: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,   // 123: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,   // 124: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	93,  // [93:125] is the sub-list for method output_type
-	61,  // [61:93] is the sub-list for method input_type
-	61,  // [61:61] is the sub-list for extension type_name
-	61,  // [61:61] is the sub-list for extension extendee
-	0,   // [0:61] is the sub-list for field type_name
+	61,  // 40: gavel.v1.Worker.rest:type_name -> gavel.v1.Rest
+	55,  // 41: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	65,  // 42: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	67,  // 43: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	68,  // 44: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	64,  // 45: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	63,  // 46: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	55,  // 47: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	60,  // 48: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	59,  // 49: gavel.v1.Assignments.logs:type_name -> gavel.v1.WantedLog
+	62,  // 50: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	61,  // 51: gavel.v1.Standing.rest:type_name -> gavel.v1.Rest
+	66,  // 52: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11,  // 53: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11,  // 54: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	82,  // 55: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	84,  // 56: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	84,  // 57: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	83,  // 58: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	83,  // 59: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	96,  // 60: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,   // 61: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	55,  // 62: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,   // 63: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	19,  // 64: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	21,  // 65: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	21,  // 66: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	32,  // 67: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	34,  // 68: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	45,  // 69: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	51,  // 70: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12,  // 71: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	57,  // 72: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	69,  // 73: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	73,  // 74: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	75,  // 75: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	77,  // 76: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	71,  // 77: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	39,  // 78: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	41,  // 79: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	21,  // 80: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	85,  // 81: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	86,  // 82: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	88,  // 83: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	90,  // 84: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	92,  // 85: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	94,  // 86: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	97,  // 87: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	99,  // 88: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	79,  // 89: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	49,  // 90: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	21,  // 91: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,   // 92: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,   // 93: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,   // 94: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,   // 95: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	20,  // 96: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	22,  // 97: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	22,  // 98: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	33,  // 99: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	35,  // 100: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	46,  // 101: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	52,  // 102: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	16,  // 103: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	58,  // 104: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	70,  // 105: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	74,  // 106: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	76,  // 107: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	78,  // 108: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	72,  // 109: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	40,  // 110: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	42,  // 111: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	81,  // 112: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	83,  // 113: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	87,  // 114: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	89,  // 115: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	91,  // 116: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	93,  // 117: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	95,  // 118: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	98,  // 119: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	100, // 120: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	80,  // 121: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	50,  // 122: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	101, // 123: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,   // 124: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,   // 125: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,   // 126: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	95,  // [95:127] is the sub-list for method output_type
+	63,  // [63:95] is the sub-list for method input_type
+	63,  // [63:63] is the sub-list for extension type_name
+	63,  // [63:63] is the sub-list for extension extendee
+	0,   // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -9841,14 +9945,14 @@ func file_gavel_v1_gavel_proto_init() {
 	}
 	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_gavel_proto_msgTypes[28].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[62].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[63].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   105,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -138,15 +138,8 @@ func (r reportPrinter) write(term *cli.Terminal) error {
 	if len(r.Slashed) > 0 {
 		term.Print("  slashed: %s", strings.Join(r.Slashed, ", "))
 	}
-	for _, f := range r.Lapsed {
-		term.Print("  fined: %s, %s credits, for not answering in time", f.Worker, escrow.Credits(f.Amount))
-	}
-	for _, f := range r.Fined {
-		why := "a result that most others do not have"
-		if f.LackedBytes {
-			why = "a digest without its files"
-		}
-		term.Print("  fined: %s, %s credits, for %s", f.Worker, escrow.Credits(f.Amount), why)
+	for _, f := range r.AllFines {
+		term.Print("  fined: %s, %s credits, for %s", f.Worker, f.Amount, f.Cause)
 	}
 	for _, o := range r.Outputs {
 		term.Print("  %s  %s  %d bytes", diff.QuoteWhole(o.Path), o.Digest, o.Size)

@@ -40,10 +40,11 @@ func listCommand() *cobra.Command {
 		Long: `Lists the workers that have registered, with their operators and machines, and
 what they do: idle, busy, draining (it takes no new work), absent (stopped, or
 silent), sick (its disk, engine or sandbox has failed), suspended (it sent wrong
-results: see gavel worker reinstate) or understaked (it lacks the stake for a
-build with default terms: see gavel worker stake). "1/2" means that one of its
-two slots is busy. "1/8cpus" and "2048/16384MiB" are the processors and memory
-that its running builds have declared, and those that it has.
+results: see gavel worker reinstate), resting (only its run hit a limit, so it
+pauses) or understaked (it lacks the stake for a build with default terms: see
+gavel worker stake). "1/2" means that one of its two slots is busy. "1/8cpus"
+and "2048/16384MiB" are the processors and memory that its running builds have
+declared, and those that it has.
 
 The list also has each worker's sandbox profiles and release. Lines below the
 list say who lacks the profile of a pool. The last column is the worker's kind
@@ -107,6 +108,9 @@ operator and the build's requester see that work here.
 			}
 			if x.Sick != "" {
 				term.Say("%s", sickLine(x))
+			}
+			if x.State == client.WorkerResting {
+				term.Say("%s rests until %s, because in build %.12s %s. It comes back by itself", cli.Visible(x.Name), time.UnixMilli(x.RestEndsWallMillis).Format(time.TimeOnly), x.RestBuild, cli.Visible(x.RestReason))
 			}
 			if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
 				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
