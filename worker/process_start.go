@@ -267,6 +267,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	if err != nil {
 		return err
 	}
+	beside.budget = shared
 	copies := w.runner.Describe().CopiesInputs
 	if copies && c.MemoryBytes == 0 {
 		shared.allowCopies()

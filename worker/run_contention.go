@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"sync"
@@ -22,6 +23,7 @@ type neighbourTracker struct {
 	slots      int
 	extraSlots int // the number of extra slots
 	machine    machine
+	budget     *memory // nil if there is none
 
 	mu      sync.Mutex
 	running map[*turn]sandbox.Limits // the limits of each running command; guarded by mu
@@ -180,36 +182,76 @@ func (n *neighbourTracker) share(shares bool) {
 func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), maximum time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	maximum, ok := n.admits(waited, oneRun)
+	own := l.WithDefaults().MemoryBytes
+	if !ok || !n.holds(own) {
+		return nil, 0
+	}
+	return n.grant(own), maximum
+}
+
+// smallSlot is like extraSlot for a build of one run whose memory limit does not fit into the machine or the budget. The
+// build may use `bytes` for at most maxExtra. That is half of the memory that is really free, and at most half of the budget.
+func (n *neighbourTracker) smallSlot(l sandbox.Limits, waited time.Duration) (leave func(), maximum time.Duration, bytes int64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maximum, ok := n.admits(waited, true)
+	own := l.WithDefaults().MemoryBytes
+	if !ok || n.holds(own) && (n.budget == nil || n.budget.hasRoom(own)) {
+		return nil, 0, 0
+	}
+	free, err := n.machine.FreeBytes()
+	bytes = min(own, (free-n.granted)/2)
+	if n.budget != nil {
+		bytes = min(bytes, n.budget.total/2)
+	}
+	if err != nil || bytes < leastMemoryBytes {
+		return nil, 0, 0
+	}
+	return n.grant(bytes), cmp.Or(maximum, maxExtra), bytes
+}
+
+// admits checks the conditions of extraSlot other than memory. The caller holds n.mu.
+func (n *neighbourTracker) admits(waited time.Duration, oneRun bool) (maximum time.Duration, ok bool) {
 	patient := waited < extraTimeout
 	if n.closed && !n.shares || n.extra >= n.extraSlots || n.extra > 0 && patient {
-		return nil, 0
+		return 0, false
 	}
 	n.measure()
 	maximum = maxExtra
-	own := l.WithDefaults().MemoryBytes
-	bytes := own + n.granted // this also counts memory that running builds already use, which errs on the safe side
-	for t, limits := range n.running {
+	for t := range n.running {
 		maximum = min(maximum, t.spare-(n.lost-t.from))
-		bytes += limits.MemoryBytes
 	}
 	if (maximum < extraLeast || !oneRun) && (patient || !n.shares) {
-		return nil, 0
+		return 0, false
 	}
 	if n.shares {
-		maximum = 0
+		return 0, true
 	}
-	if free, err := n.machine.FreeBytes(); err != nil || free < bytes {
-		return nil, 0
+	return maximum, true
+}
+
+// holds reports whether the machine has so many bytes free beside the limits of all running builds. The caller holds n.mu.
+func (n *neighbourTracker) holds(bytes int64) bool {
+	bytes += n.granted // this also counts memory that running builds already use, which errs on the safe side
+	for _, limits := range n.running {
+		bytes += limits.MemoryBytes
 	}
+	free, err := n.machine.FreeBytes()
+	return err == nil && free >= bytes
+}
+
+// grant takes an extra slot with so many bytes of memory. The caller holds n.mu.
+func (n *neighbourTracker) grant(bytes int64) (leave func()) {
 	n.extra++
-	n.granted += own
+	n.granted += bytes
 	return sync.OnceFunc(func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.settle()
 		n.extra--
-		n.granted -= own
-	}), maximum
+		n.granted -= bytes
+	})
 }
 
 // timeExtendingRunner is a runner that extends a command's time limit by the time that other work has cost the command.

@@ -77,6 +77,8 @@ type Job struct {
 	allowance allowance
 	warm      warmDirs
 	profile   build.Profile // the sandbox profile for all commands of the job
+	// smallBytes is the memory of the job's small slot, or 0. Such a job takes nothing from the worker's memory budget.
+	smallBytes int64
 }
 
 // beginWith returns a Job.Begin that calls start, which must not block.
@@ -159,6 +161,9 @@ func (s *sandboxRunner) Execute(ctx context.Context, j *Job) (*Product, error) {
 	small := contents{}
 	if s.inlines && j.Vary == 0 { // outputs stay on disk if the environment is varied, because they are compared file by file
 		s.runner = &inliningRunner{Runner: s.runner, small: small}
+	}
+	if j.smallBytes > 0 {
+		s.runner = smallRunner{s.runner, j.smallBytes - s.smallCopyBytes(j)}
 	}
 	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, machineBytes: s.machineBytes, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
 	s.runner = runner
@@ -244,8 +249,11 @@ func (s *sandboxRunner) Execute(ctx context.Context, j *Job) (*Product, error) {
 }
 
 // memoryOf returns how much of the machine's memory the command of an action may take: its limit, and
-// a copy of its inputs. Every runner makes such a copy for varied builds.
+// a copy of its inputs. Every runner makes such a copy for varied builds. It is 0 in a small slot.
 func (s *sandboxRunner) memoryOf(ctx context.Context, j *Job, a *action.Action) (int64, error) {
+	if j.smallBytes > 0 {
+		return 0, s.checkSmallCopy(ctx, j, a)
+	}
 	limit := j.allowance.limits(a).MemoryBytes
 	if !s.copies && j.Vary == 0 {
 		return limit, nil

@@ -1,11 +1,16 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"time"
 
+	"gavel/api/action"
 	"gavel/internal/base/retry"
+	"gavel/sandbox"
 	"gavel/worker/engine"
 )
 
@@ -17,9 +22,15 @@ import (
 // that is slow or hits a limit, and restarts it in a normal slot. The farm counts a build's time limit from
 // the moment when the worker reports the start. So the worker delays that report until the build can no longer
 // be restarted.
+//
+// A full extra slot needs free memory for the limits of all builds. A small machine lacks that, although its builds
+// rarely use their limits. It tries a validation once in a small slot, which has less memory and time.
 
 // errNotQuick is the cancellation cause of a build that has used up its time in an extra slot.
 var errNotQuick = errors.New("the build exceeded the time limit for extra build slots")
+
+// errSmallSlot ends a build that needs more memory than its small slot has. A retry in that slot cannot help.
+var errSmallSlot = fmt.Errorf("%w: the build needs more memory than is free beside the other builds", errUnfit)
 
 // runInExtraSlot runs a validation in an extra slot, if one becomes free before a normal slot does. It
 // returns nil, nil if the caller must build in a normal slot.
@@ -33,8 +44,24 @@ func (w *executor) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 	}
 	limits, since := l.allowance.limits(a), time.Now()
 	pauses := retry.Backoff{First: extraLook, Most: maxExtraLook}
+	oneRun := l.vary == 0 && l.runs <= 1
+	mayTrySmall := oneRun && len(l.warm.dirs) == 0 // a warm cache may be copied into memory
 	for {
-		if leave, maximum := w.neighbours.extraSlot(limits, time.Since(since), l.vary == 0 && l.runs <= 1); leave != nil {
+		if mayTrySmall {
+			if leave, maximum, bytes := w.neighbours.smallSlot(limits, time.Since(since)); leave != nil {
+				mayTrySmall = false
+				p := w.runInSmallSlot(ctx, j, maximum, bytes)
+				leave()
+				if p != nil {
+					l.start()
+					return p, nil
+				}
+				if place.ready() || ctx.Err() != nil {
+					return nil, nil
+				}
+			}
+		}
+		if leave, maximum := w.neighbours.extraSlot(limits, time.Since(since), oneRun); leave != nil {
 			defer leave()
 			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
@@ -54,6 +81,32 @@ func (w *executor) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 			return nil, nil
 		}
 	}
+}
+
+// runInSmallSlot runs a build for at most `maximum`, and with at most `bytes` of memory. It returns nil unless the build
+// ends within both, so that the worker never commits to a result of the smaller limits. It also gives up when the machine's
+// free memory runs low, because the kernel might otherwise kill a build in a normal slot.
+func (w *executor) runInSmallSlot(ctx context.Context, j *Job, maximum time.Duration, bytes int64) *Product {
+	w.log.Info("tries a build beside its slots, with less memory", "build", full(j.Build), "lease", short(j.Lease), "memory_bytes", bytes)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, stop := context.WithTimeoutCause(ctx, maximum, errNotQuick)
+	defer stop()
+	watching.Go(func() {
+		for retry.Pause(ctx, extraLook) {
+			if free, err := w.neighbours.machine.FreeBytes(); err != nil || free < bytes/2 {
+				stop()
+			}
+		}
+	})
+	j.Begin, j.beside, j.smallBytes = beginWith(func() {}), true, bytes
+	p, err := w.executeWithRetries(ctx, j)
+	j.smallBytes = 0
+	if err != nil || ctx.Err() != nil || p.Manifest.Status.ResourceLimit() {
+		w.log.Info("the build waits for a slot", "build", full(j.Build), "lease", short(j.Lease), "why", cmp.Or(context.Cause(ctx), err))
+		return nil
+	}
+	return p
 }
 
 // runWithoutSlot runs a build that holds none of the worker's normal slots. The build either has an extra slot, or runs
@@ -109,4 +162,41 @@ func (w *executor) runWithoutSlot(ctx context.Context, j *Job, place *slotReques
 			}
 		}
 	}
+}
+
+// smallRunner stops the commands of a job in a small slot at `bytes` of memory. The command sees its own limit, so its
+// result is the same as in a normal slot unless it is stopped. A stop is an error, and never a result.
+type smallRunner struct {
+	sandbox.Runner
+	bytes int64
+}
+
+// Run implements sandbox.Runner.
+func (r smallRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	s.Limits.MachineBytes = lower(s.Limits.MachineBytes, r.bytes)
+	res, err := r.Runner.Run(ctx, s)
+	if err == nil && res.Status == sandbox.OOM {
+		return res, errSmallSlot
+	}
+	return res, err
+}
+
+// smallCopyBytes returns the part of a job's small slot that is set aside for a copy of the inputs.
+func (s *sandboxRunner) smallCopyBytes(j *Job) int64 {
+	if s.copies {
+		return j.smallBytes / 2
+	}
+	return 0
+}
+
+// checkSmallCopy returns errSmallSlot if the sandbox copies an action's inputs, and the copy does not fit into the job's small slot.
+func (s *sandboxRunner) checkSmallCopy(ctx context.Context, j *Job, a *action.Action) error {
+	if !s.copies {
+		return nil
+	}
+	copied, err := s.copyBytes(ctx, a)
+	if err == nil && copied > s.smallCopyBytes(j) {
+		return errSmallSlot
+	}
+	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
+	"gavel/sandbox"
 	"gavel/worker/engine"
 )
 
@@ -22,7 +23,17 @@ type fakeMachine struct {
 	idle time.Duration
 }
 
-func (m *fakeMachine) FreeBytes() (int64, error) { return m.free, nil }
+func (m *fakeMachine) FreeBytes() (int64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.free, nil
+}
+
+func (m *fakeMachine) setFree(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.free = bytes
+}
 
 func (m *fakeMachine) Idle() (time.Duration, error) {
 	m.mu.Lock()
@@ -52,7 +63,8 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 		"won":             {first: long, second: time.Second, builder: true, runs: 2, done: long + time.Second, all: long + time.Second},
 		"varied":          {first: long, second: time.Second, vary: build.VaryPath, runs: 2, done: long + time.Second, all: long + time.Second},
 		"none wanted":     {first: long, second: time.Second, change: func(n *neighbourTracker) { n.extraSlots = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
-		"no memory":       {first: long, second: time.Second, change: func(n *neighbourTracker) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"little memory":   {first: long, second: time.Second, change: func(n *neighbourTracker) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: time.Second, all: long},
+		"no memory":       {first: long, second: time.Second, change: func(n *neighbourTracker) { n.machine = &fakeMachine{free: 1 << 24} }, runs: 2, done: long + time.Second, all: long + time.Second},
 		"paid by time":    {first: long, second: time.Second, change: func(n *neighbourTracker) { n.refuseExtraSlots(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +141,7 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 		"varied":  {1 << 40, []seat{{time.Minute, time.Minute + timeout, func(l *assignment) { l.vary = build.VaryPath }}}},
 		"several": {1 << 40, []seat{{5 * time.Minute, 5 * time.Minute, nil}, {4 * time.Minute, 4*time.Minute + timeout, nil}, {time.Second, time.Second + timeout, nil}}},
 		"memory for one": {3 << 30, []seat{
-			{time.Minute, time.Minute, nil}, {time.Second, time.Minute + time.Second + maxExtraLook, nil},
+			{time.Minute, time.Minute, nil}, {time.Second, time.Second + timeout, nil}, // in a small slot
 			{time.Second, time.Second + timeout, func(l *assignment) { l.allowance.memoryBytes = 1 << 28 }},
 		}},
 	} {
@@ -173,5 +185,92 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// An echo waited for the long build of a seller with 2 GiB, beside six idle workers.
+func TestAShortValidationRunsInASmallSlot(t *testing.T) {
+	const long, free = time.Minute, 1 << 30
+	for name, c := range map[string]struct {
+		host, takes time.Duration
+		uses        int64
+		budget      bool  // the machine has plenty of memory, but the worker's budget is taken
+		left        int64 // free memory once the validation runs; 0 means unchanged
+		done        time.Duration
+	}{
+		"short":                 {host: long, takes: time.Second, uses: free / 2, done: time.Second},
+		"the budget is taken":   {host: long, takes: time.Second, uses: free, budget: true, done: time.Second},
+		"too slow":              {host: long, takes: 11 * time.Second, done: long + 11*time.Second},
+		"too large":             {host: long, takes: time.Second, uses: free/2 + 1, done: long + time.Second},
+		"a slot is freed":       {host: time.Second, takes: 2 * time.Second, uses: free, done: 4 * time.Second},
+		"the other build grows": {host: long, takes: time.Second, left: free / 8, done: long + time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, nil)
+			first, second := b.parsed(b.assignment("first", false)), b.parsed(b.assignment("second", false))
+			synctest.Test(t, func(t *testing.T) {
+				w, machine := *b.w.executor, &fakeMachine{free: free}
+				w.slots, w.neighbours = newSlots(1), newNeighbours(1, 1)
+				w.neighbours.machine = machine
+				w.neighbours.share(true)
+				if c.budget {
+					machine.free = 1 << 40
+					w.neighbours.budget, _ = newMemory(2<<30, 1)
+					w.neighbours.budget.tryOrRaise(2 << 30)
+				}
+				w.jobRunner = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
+					j.Begin(ctx)
+					takes, status := c.host, build.StatusExited
+					if j.Lease == second.id {
+						takes = c.takes
+					}
+					if j.smallBytes > 0 && c.left > 0 {
+						machine.setFree(c.left)
+					}
+					if j.smallBytes > 0 && c.uses > j.smallBytes {
+						status = build.StatusOOM
+					}
+					if !retry.Pause(ctx, takes) {
+						return nil, ctx.Err()
+					}
+					return &Product{Action: b.action, Manifest: &build.Manifest{Status: status}}, engine.ClearDir(j.Outputs())
+				})
+				begun := time.Now()
+				served := make(chan error, 1)
+				go func() { served <- w.serve(t.Context(), first) }()
+				synctest.Wait()
+				if err := w.serve(t.Context(), second); err != nil || time.Since(begun) != c.done {
+					t.Errorf("the validation ended after %v, want %v: %v", time.Since(begun), c.done, err)
+				}
+				if err := <-served; err != nil || w.neighbours.extra != 0 || w.neighbours.granted != 0 {
+					t.Errorf("%d extra slots and %d bytes are still taken: %v", w.neighbours.extra, w.neighbours.granted, err)
+				}
+			})
+			if len(b.commits()) != 2 {
+				t.Errorf("the worker has sent %d commitments, want 2", len(b.commits()))
+			}
+		})
+	}
+}
+
+// killingRunner is a sandbox whose commands use so many bytes of memory.
+type killingRunner struct {
+	sandbox.Runner
+	uses int64
+}
+
+func (r killingRunner) Run(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	if r.uses > s.Limits.Memory() {
+		return sandbox.Result{Status: sandbox.OOM}, nil
+	}
+	return sandbox.Result{Status: sandbox.Exited}, nil
+}
+
+// One stopped row of a shift would otherwise be committed with the other rows.
+func TestAStopInASmallSlotIsNoResult(t *testing.T) {
+	for uses, want := range map[int64]error{1 << 28: nil, 1<<28 + 1: errSmallSlot} {
+		if _, err := (smallRunner{killingRunner{uses: uses}, 1 << 28}).Run(t.Context(), sandbox.Spec{Limits: sandbox.DefaultLimits}); !errors.Is(err, want) {
+			t.Errorf("%d bytes: got %v, want %v", uses, err, want)
+		}
 	}
 }

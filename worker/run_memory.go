@@ -74,6 +74,16 @@ func (m *memory) take(ctx context.Context, limit int64) (release func(), err err
 	return func() { m.sem.Release(n) }, nil
 }
 
+// hasRoom reports whether a command with this limit would get its memory without waiting.
+func (m *memory) hasRoom(limit int64) bool {
+	n := min(limit, m.total)
+	if !m.sem.TryAcquire(n) {
+		return false
+	}
+	m.sem.Release(n)
+	return true
+}
+
 // tryOrRaise reserves n bytes of memory if they are free, and reports whether it did. Otherwise the caller will have to
 // wait for memory, which deferred validations at low priority may be holding. So tryOrRaise speeds those validations
 // up: it gives them normal priority and ends their pauses.
