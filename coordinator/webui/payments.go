@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display"
 )
 
 // payments is the data for the chart of one build's transfers of credits.
@@ -13,6 +14,7 @@ type payments struct {
 	Returned payment   // to the requester; its amount is 0 if nothing returned
 	Others   []payment // by anybody else, such as a slashed worker
 	Unlisted int
+	Fines    []display.Fine // the causes of those among Others that are fines
 }
 
 // payment groups the transfers that have the same payer, purpose and amount.
@@ -47,6 +49,7 @@ func paymentsOf(view *gavelv1.Build) *payments {
 	}
 	p.Returned.scale(p.Held)
 	p.Others, p.Unlisted = firstRows(p.Others)
+	p.Fines, _ = firstRows(display.Fines(view))
 	return p
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -128,6 +129,7 @@ func (w *Window) workersPage(v *visit) (*view, error) {
 type workerPage struct {
 	shownWorker
 	Rejections      []rejection
+	Losses          []loss // newest first
 	Builds          []listedBuild
 	More            bool // it may have older builds
 	Market, Current bool
@@ -139,6 +141,28 @@ type rejection struct {
 	buildindex.Rejection
 	Title, Origin string
 }
+
+// loss is a fine, forfeit or slash of the worker.
+type loss struct{ *gavelv1.Loss }
+
+// Date returns when the worker lost the stake.
+func (l loss) Date() time.Time { return time.UnixMilli(l.WallMillis) }
+
+// lossesOf returns the worker's losses that this coordinator remembers, newest first. It leaves out builds without a
+// verdict, because a fine would show who validates them.
+func (w *Window) lossesOf(st *raftfsm.State, worker build.ID) (out []loss) {
+	for _, l := range slices.Backward(w.Farm.Standings.Of(st, worker, 0).GetLosses()) {
+		var id build.ID
+		copy(id[:], l.Build)
+		if b, ok := st.Build(id); !ok || b.Verdict != 0 {
+			out = append(out, loss{l})
+		}
+	}
+	return out
+}
+
+// RestEnds returns when the worker's rest ends.
+func (m shownWorker) RestEnds() time.Time { return time.UnixMilli(m.Rest.GetUntilWallMillis()) }
 
 // Unlisted returns the number of the worker's rejected results that are too old for the index to list.
 func (p *workerPage) Unlisted() uint64 {
@@ -152,6 +176,7 @@ func (w *Window) oneWorker(v *visit) (_ *view, err error) {
 	}
 	p.Rates = map[string]escrow.Credits{}
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		p.Losses = w.lossesOf(st, build.ID(p.Id))
 		for _, pool := range st.Pools() {
 			if m, ok := st.Market(pool.Name); ok && pool.Lane == build.LaneRate {
 				if rate, stands := m.Rate(build.ID(p.Id)); stands {
@@ -207,6 +232,11 @@ func (w *Window) fillWorkerBuilds(v *visit, p *workerPage) error {
 		}
 		if slices.ContainsFunc(p.Rejections, func(r rejection) bool { return r.Build == build.ID(h.Build.Id) }) {
 			row.Note += "; its result was rejected"
+		}
+		for _, f := range display.Fines(h.Build) {
+			if f.Worker == p.Name {
+				row.Note += "; fined " + f.Amount.String() + " credits for " + f.Cause
+			}
 		}
 		p.Builds = append(p.Builds, row)
 	}

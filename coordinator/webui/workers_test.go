@@ -103,3 +103,19 @@ func TestAWorkersPageGivesMemoryInMiB(t *testing.T) {
 		t.Errorf("the worker's page:\n%s", text)
 	}
 }
+
+// A seller who was fined three times read only "No build has rejected a result of this worker".
+func TestAWorkersPageShowsEachFineWithItsCause(t *testing.T) {
+	id := make([]byte, 32)
+	p := &workerPage{Market: true, Losses: []loss{
+		{&gavelv1.Loss{Build: id, Amount: 1_500_000, Kind: "fine", Reason: "its run hit the time limit"}},
+		{&gavelv1.Loss{Amount: 80_000, Kind: "forfeit", Reason: "it did not open its sealed ask in time"}},
+	}}
+	p.Worker, p.Record = &gavelv1.Worker{Name: "sam", Rest: &gavelv1.Rest{Build: id, Reason: "it was slow"}}, new(buildindex.Worker)
+	text := rendered(t, "worker", "main", p)
+	for _, want := range []string{"fine: its run hit the time limit", "1.5 credits", "forfeit: it did not open its sealed ask in time", "resting", "it was slow"} {
+		if !strings.Contains(text, want) || strings.Contains(text, "No build has rejected") {
+			t.Errorf("the page lacks %q, or shows a clean record:\n%s", want, text)
+		}
+	}
+}
