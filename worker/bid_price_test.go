@@ -146,3 +146,14 @@ func TestOneCostHoldsInBatchPoolsUnlessAPriceIsStored(t *testing.T) {
 		}
 	}
 }
+
+// A rate gives a worker's sealed bids away, so the worker registers it only to stay out of a pool that pays less.
+func TestRateIsRegisteredOnlyAboveThatOfASpotPool(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price, c.Rate = nil, new(Amount(20_000)) })
+	for paid, want := range map[int64]escrow.Credits{0: 0, 19_999: 20_000, 20_000: 0, 30_000: 0} {
+		b.w.storeDuties(&gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules), LowestSpotRate: paid})
+		if got := b.w.rateToState(); got != want {
+			t.Errorf("beside a pool that pays %d it registers %v, want %v", paid, got, want)
+		}
+	}
+}

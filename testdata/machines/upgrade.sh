@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # upgrade.sh GAVEL OLD: a farm of the release OLD is upgraded one node after the other, while a CI job
 # on another machine has builds made. Then it switches to the newest rules during builds, and must lose none.
+# Builds that run during the switch pay the fees of the old rules.
 # If the rules of OLD take no new builds, the job pauses from the first new coordinator until the switch.
 # If OLD is from before TLS, the capture that finds nothing in life.sh must find everything here, and all programs are replaced at once.
 # Exit status 0 says that all went right.
@@ -31,6 +32,10 @@ wait_at_gate='flock -s /usr/bin/tsort true'
 held=(held-{1..3})
 all_wait() { (($(pgrep -cfx "$wait_at_gate") >= ${#held[@]})); }
 more_builds() { await "$1 more builds have ended" built $(($(wc -l <"$WORK/built") + $1)); }
+
+# beside_price NAME: the micro-credits that a build has cost beside its builder's pay.
+beside_price() { job gavel status --json "$(jq -r .build "$WORK/$1.json")" | jq -e '.cost - .payment'; }
+stated() { job sh -c "rm -f invoice-* statement-* && gavel statement && grep -q $(jq -r .build "$WORK/$1.json") statement-*.csv"; }
 
 start host gavel up --dir /srv/farm --listen "${address[host]}:7300"
 await "the old farm is ready" grep -q '^ready' "$WORK/logs/host"
@@ -93,6 +98,8 @@ if [[ ${during_pause[*]} ]]; then
 fi
 on host new cluster rules newest --farm farm --json >"$WORK/logs/rules"
 rules=$(jq -e 'select(.rules == .newest) | .rules' "$WORK/logs/rules")
+on host new pool set default --validator-rate 0.5 --farm farm &>"$WORK/logs/rate"
+sleep 4 # at the new rate the running builds would now pay more than the fee
 all_wait || fail "a running build has not outlasted the switch"
 flock -u 9
 if [[ ${during_pause[*]} ]]; then
@@ -114,7 +121,14 @@ build by-the-old-client
 say "the farm has rules $rules, and the old client still builds"
 
 on ci mv bin/new bin/gavel
-build switched
+build switched 'sleep 4'
 for name in first $switched_during by-the-old-client switched; do check "$name"; done
+for name in "${held[@]}"; do
+	[[ $(beside_price "$name") == 2100000 ]] || fail "$name was quoted 2.1 credits of fees, and has paid $(beside_price "$name") micro-credits"
+done
+(($(beside_price switched) > 3100000)) || fail "two validators of 4 s at 0.5 credits a second have cost $(beside_price switched) micro-credits with the auctioneer"
+await "the statement has the last build" stated switched
+job sh -c 'gavel verify invoice-*.json statement-*.csv' &>"$WORK/logs/statement" || fail "the statement: $(<"$WORK/logs/statement")"
+say "the running builds have paid their flat fees, a later one has paid for time, and the statement agrees"
 say "each build of the switch has its log, its output and a valid attestation"
 audit $((upgraded_during + $(wc -l <"$WORK/built"))) # all but one: the log that is read may lack the newest
