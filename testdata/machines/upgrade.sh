@@ -34,7 +34,7 @@ all_wait() { (($(pgrep -cfx "$wait_at_gate") >= ${#held[@]})); }
 more_builds() { await "$1 more builds have ended" built $(($(wc -l <"$WORK/built") + $1)); }
 
 # beside_price NAME: the micro-credits that a build has cost beside its builder's pay.
-beside_price() { job gavel status --json "$(jq -r .build "$WORK/$1.json")" | jq -e '.cost - .payment'; }
+beside_price() { job gavel status --json "$(jq -r .build "$WORK/$1.json")" | jq -e '.overview.cost - .payment'; }
 stated() { job sh -c "rm -f invoice-* statement-* && gavel statement && grep -q $(jq -r .build "$WORK/$1.json") statement-*.csv"; }
 
 start host gavel up --dir /srv/farm --listen "${address[host]}:7300"
