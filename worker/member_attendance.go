@@ -115,6 +115,11 @@ func (w *worker) attend(ctx context.Context) (why error) {
 	return why
 }
 
+// HasOwnGrace reports whether the worker's owner has chosen another grace time than the default.
+func (c *Config) HasOwnGrace() bool {
+	return c.GraceSeconds != nil && *c.GraceSeconds != defaultGraceSeconds
+}
+
 // drain stops taking new work, and waits until no build needs the worker or the grace time is over. The result
 // `heard` is true if the farm seems reachable, so that the caller should send a goodbye.
 func (w *worker) drain(ctx context.Context) (heard bool) {
@@ -134,12 +139,12 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 			timeout = slowTimeout
 		}
 		switch {
-		case running == 0 && heard && !isStillNeeded(a):
+		case running == 0 && heard && !IsStillNeeded(a):
 			return true
-		case running == 0 && !isStillNeeded(a) && time.Since(silent) > timeout, !a.Registered:
+		case running == 0 && !IsStillNeeded(a) && time.Since(silent) > timeout, !a.Registered:
 			return false
 		case time.Since(began) >= grace:
-			if running > 0 || isStillNeeded(a) {
+			if running > 0 || IsStillNeeded(a) {
 				w.log.Warn("the grace time is over, and builds still need this worker", "builds", max(len(a.Leases), int(a.Attendance.GetNeeding())))
 			}
 			return w.connected.Load()
@@ -150,10 +155,10 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 	}
 }
 
-// isStillNeeded reports whether a build still depends on this worker, or the worker must still reveal a sealed bid or a
-// sealed price offer to a pool.
-func isStillNeeded(a *gavelv1.Assignments) bool {
-	return a.Attendance.GetNeeding() > 0 || len(a.Leases)+len(a.Reveals) > 0 ||
+// IsStillNeeded reports whether a build still depends on this worker, or the worker must still reveal a sealed bid or a
+// sealed price offer to a pool. After a goodbye, builds that may only draw the worker do not count.
+func IsStillNeeded(a *gavelv1.Assignments) bool {
+	return a.Attendance.GetNeeding() > 0 && !a.Attendance.GetGoodbye() || len(a.Leases)+len(a.Reveals) > 0 ||
 		slices.ContainsFunc(a.Auctions, (*gavelv1.Auction).GetCommitted) ||
 		slices.ContainsFunc(a.Asks, func(q *gavelv1.AskDuty) bool { return q.Opens > 0 })
 }

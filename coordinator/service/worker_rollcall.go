@@ -216,7 +216,7 @@ func showAttendance(st *raftfsm.State, worker build.ID, out *gavelv1.Assignments
 	}
 	p := st.Presence(worker)
 	out.Draining = p.Drains // true only if the worker itself chose to drain, because the worker sends this value back as its own choice
-	out.Attendance = &gavelv1.Attendance{Process: p.Process[:], Starts: p.Starts, Leaving: p.Leaving, Expired: p.Expired, Sick: p.Sickness.String()}
+	out.Attendance = &gavelv1.Attendance{Process: p.Process[:], Starts: p.Starts, Leaving: p.Leaving, Goodbye: p.Goodbye, Expired: p.Expired, Sick: p.Sickness.String()}
 	if p.Leaving || p.Expired {
 		out.Attendance.Needing = uint32(st.Needing(worker))
 	}

@@ -5943,12 +5943,13 @@ func (x *Loss) GetManifest() []byte {
 // Attendance is what a worker's process must know to come and go.
 type Attendance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`  // that has arrived last
-	Starts        uint64                 `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`   // how many have arrived
-	Leaving       bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"` // the farm knows that it drains
-	Expired       bool                   `protobuf:"varint,4,opt,name=expired,proto3" json:"expired,omitempty"` // the worker is removed: end what you have, and stop
-	Needing       uint32                 `protobuf:"varint,5,opt,name=needing,proto3" json:"needing,omitempty"` // builds that have it, or may still draw it; only while it is leaving or expired
-	Sick          string                 `protobuf:"bytes,6,opt,name=sick,proto3" json:"sick,omitempty"`        // as in Worker
+	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`     // that has arrived last
+	Starts        uint64                 `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`      // how many have arrived
+	Leaving       bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"`    // the farm knows that it drains
+	Expired       bool                   `protobuf:"varint,4,opt,name=expired,proto3" json:"expired,omitempty"`    // the worker is removed: end what you have, and stop
+	Needing       uint32                 `protobuf:"varint,5,opt,name=needing,proto3" json:"needing,omitempty"`    // builds that have it, or may still draw it; only while it is leaving or expired
+	Sick          string                 `protobuf:"bytes,6,opt,name=sick,proto3" json:"sick,omitempty"`           // as in Worker
+	Goodbye       bool                   `protobuf:"varint,1150,opt,name=goodbye,proto3" json:"goodbye,omitempty"` // the process has said goodbye, or its owner has done so for it: wait for no build
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6023,6 +6024,13 @@ func (x *Attendance) GetSick() string {
 		return x.Sick
 	}
 	return ""
+}
+
+func (x *Attendance) GetGoodbye() bool {
+	if x != nil {
+		return x.Goodbye
+	}
+	return false
 }
 
 // AskDuty asks for a worker's price in an epoch of a batch or rate pool.
@@ -9403,7 +9411,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\adiffers\x18\b \x01(\bR\adiffers\x12\x1c\n" +
 	"\trequester\x18\t \x01(\tR\trequester\x12\x1a\n" +
 	"\bmanifest\x18\n" +
-	" \x01(\fR\bmanifest\"\xa0\x01\n" +
+	" \x01(\fR\bmanifest\"\xbb\x01\n" +
 	"\n" +
 	"Attendance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +
@@ -9411,7 +9419,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aleaving\x18\x03 \x01(\bR\aleaving\x12\x18\n" +
 	"\aexpired\x18\x04 \x01(\bR\aexpired\x12\x18\n" +
 	"\aneeding\x18\x05 \x01(\rR\aneeding\x12\x12\n" +
-	"\x04sick\x18\x06 \x01(\tR\x04sick\"\x90\x02\n" +
+	"\x04sick\x18\x06 \x01(\tR\x04sick\x12\x19\n" +
+	"\agoodbye\x18\xfe\b \x01(\bR\agoodbye\"\x90\x02\n" +
 	"\aAskDuty\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +

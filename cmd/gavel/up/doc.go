@@ -21,4 +21,5 @@
 //	demo_screen.go      its output in a terminal
 //	demo_summary.go     its summary as text and JSON, and the check of its own claims
 //	down.go             gavel down
+//	down_drain.go       the wait for a seller's builds
 package up

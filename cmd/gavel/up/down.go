@@ -47,6 +47,10 @@ coordinators and workers have ended.
 Nothing is deleted. gavel up starts the farm again, and unfinished builds then
 go on.
 
+On a seller's machine, the worker first takes no new work and ends its builds,
+so that it is not fined. That can take as long as the builds' timeouts. A second
+gavel down gives the builds up, and names the fine.
+
 Exit status:
   0  the farm is stopped, or was not running
   1  the farm could not be stopped
@@ -82,6 +86,9 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 	}
 	if up != nil {
 		defer up.Release()
+		if err := drainSeller(ctx, term, dir, up); err != nil {
+			return err
+		}
 		if err := up.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return fmt.Errorf("stopping gavel up (pid %d): %w", up.Pid, err)
 		}

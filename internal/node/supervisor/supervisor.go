@@ -256,7 +256,7 @@ func (s *Supervisor) WhyEnded() error {
 func (s *Supervisor) DrainWorker() {
 	for _, p := range s.Nodes {
 		if p.Role == "worker" && p.command.Process.Signal(syscall.SIGTERM) == nil {
-			s.Say("%s ends its builds, and then stops", p.Name)
+			s.Say("%s stops when its builds have ended, or when its grace time is over", p.Name)
 			select {
 			case <-p.Ended:
 			case <-time.After(drainTimeout):
