@@ -213,8 +213,9 @@ func TestPromisedResultStays(t *testing.T) {
 			if err := b.bid(a, 0); err != nil {
 				t.Fatal(err)
 			}
-			// What the winner may take, of a farm with default parameters.
+			// What the winner may take, in a new farm with prices.
 			p := build.DefaultParams()
+			p.MillisPerMB = build.SlowLineMillisPerMB
 			longest := time.Duration(p.BiddingMillis+p.RevealMillis+a.TimeoutMillis+p.GraceMillis+int64(a.InputBytes>>20)*p.MillisPerMB) * time.Millisecond
 			b.w.kept.limit = 0
 			b.tidyAt(begun)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"gavel/internal/node/diskprobe"
+	"gavel/raftfsm/build"
 )
 
 // These are the worker's limits on sizes, counts and waits.
@@ -162,8 +163,8 @@ const (
 	// failures in a row.
 	promiseStints = 2
 	// promiseMillisPerMB is how much each MB of input adds to a build's time. The value matches a
-	// farm's default.
-	promiseMillisPerMB = 1000
+	// new farm with prices.
+	promiseMillisPerMB = build.SlowLineMillisPerMB
 
 	// askAge is how long the worker keeps the nonce of a sealed price that it has offered to a pool (an ask). The offer
 	// stays valid until the pool has work, and a pool may be idle for a long time.

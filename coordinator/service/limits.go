@@ -88,6 +88,9 @@ const (
 	pushBytes   = 1 << 20
 	pushTimeout = 250 * time.Millisecond
 	pushReaders = 8
+	// sellerPushBytes replaces pushBytes in a pool with prices. A worker sends no heartbeat until the message has arrived,
+	// and this size takes a second at 1 Mbit/s.
+	sellerPushBytes = 128 << 10
 	// lastActions is how many of a worker's actions are remembered. The worker probably has their inputs.
 	lastActions = 16
 

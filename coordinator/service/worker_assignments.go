@@ -40,6 +40,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
 		var begun []assignedAction
+		var room int64
 		s.FSM.Read(func(st *raftfsm.State) {
 			now = s.askEarly(st, worker, assignments(st, worker))
 			now.Logs = s.wantedLogs(st, worker)
@@ -50,6 +51,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			}
 			if in.TakesInputs {
 				begun = newActions(st, last, now)
+				room = pushRoom(st, worker)
 			}
 		})
 		for _, l := range now.Leases {
@@ -65,7 +67,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			last, lastWork = now, work
 			if len(begun) > 0 {
 				now = proto.CloneOf(last)
-				now.Inputs = s.Blobs.inputsToPush(ctx, worker, begun)
+				now.Inputs = s.Blobs.inputsToPush(ctx, worker, begun, room)
 			}
 			if err := stream.Send(now); err != nil {
 				return err

@@ -6,18 +6,19 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/visibility"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // Inputs returns the input blobs of the permitted action that the worker probably does not have yet.
 func (x *Errand) Inputs(ctx context.Context) [][]byte {
-	return x.blobs.inputsToPush(ctx, x.worker, []assignedAction{x.assignedAction})
+	return x.blobs.inputsToPush(ctx, x.worker, []assignedAction{x.assignedAction}, pushBytes)
 }
 
 // inputsToPush returns the input blobs of a worker's new actions that its recent actions did not have, so that they can be
 // sent with the assignment. They are read with the worker's rights. It gives up after pushTimeout and returns none,
-// because the worker's other duties wait meanwhile. The worker fetches any blobs that are left out.
-func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []assignedAction) [][]byte {
+// because the worker's other duties wait meanwhile. The blobs have at most room bytes. The worker fetches any that are left out.
+func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []assignedAction, room int64) [][]byte {
 	if len(actions) == 0 {
 		return nil
 	}
@@ -25,7 +26,7 @@ func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []ass
 	defer cancel()
 	read := make(chan [][]byte, 1)
 	go func() { // a disk that hangs ignores ctx
-		read <- readSmall(ctx, visibility.NewView(b.store, b.Access(), worker), b.chooseInputs(ctx, worker, actions))
+		read <- readSmall(ctx, visibility.NewView(b.store, b.Access(), worker), b.chooseInputs(ctx, worker, actions, room))
 	}()
 	select {
 	case blobs := <-read:
@@ -35,14 +36,21 @@ func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []ass
 	}
 }
 
+// pushRoom returns how many bytes of inputs may go with a worker's assignments.
+func pushRoom(st *raftfsm.State, worker build.ID) int64 {
+	if w, ok := st.Worker(worker); ok && isPrivate(st, w.Pool) {
+		return pushBytes
+	}
+	return sellerPushBytes
+}
+
 // chooseInputs selects the input blobs to send along with a worker's new actions, and remembers those actions as the
 // worker's most recent ones.
 //
 // It sends either all directories that the worker lacks for an action, or none. The same goes for the action's files.
 // Sending only some would save nothing, because the worker would still need a round trip for the rest.
-func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []assignedAction) (chosen []cas.Digest) {
+func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []assignedAction, room int64) (chosen []cas.Digest) {
 	last, _ := b.visited.Get(worker) // of two calls at once, one may be forgotten, and its blobs are sent again
-	room := int64(pushBytes)
 	for _, a := range actions {
 		var had []*visibility.Set
 		for _, l := range last {

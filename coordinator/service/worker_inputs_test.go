@@ -128,10 +128,10 @@ func TestSentInputsKeepTheRights(t *testing.T) {
 	upload(t, f.stranger, p.blobs[0])
 	upload(t, f.requester, p.blobs[1:]...)
 	a := assignedAction{f.requester.ID(), p.action.Digest}
-	wantBlobs(t, "without an assignment", blobs.inputsToPush(t.Context(), worker, []assignedAction{a}))
+	wantBlobs(t, "without an assignment", blobs.inputsToPush(t.Context(), worker, []assignedAction{a}, pushBytes))
 	worker = f.workers[1].ID()
 	blobs.errands.of = map[build.ID][]*Errand{worker: {{assignedAction: a}}}
-	sent := blobs.inputsToPush(t.Context(), worker, []assignedAction{a})
+	sent := blobs.inputsToPush(t.Context(), worker, []assignedAction{a}, pushBytes)
 	if slices.ContainsFunc(sent, func(raw []byte) bool { return cas.Of(raw) == cas.Of(p.blobs[0]) }) {
 		t.Error("a file of another account was sent")
 	}

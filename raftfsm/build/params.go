@@ -66,6 +66,9 @@ type Params struct {
 	Treasury          TreasuryRule
 }
 
+// SlowLineMillisPerMB is the MillisPerMB of a new farm with prices. It allows for a seller's line of 1 Mbit/s.
+const SlowLineMillisPerMB = 8_000
+
 // DefaultParams are the constants that farms have unless their founder chooses others.
 func DefaultParams() Params {
 	return Params{

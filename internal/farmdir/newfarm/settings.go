@@ -201,6 +201,9 @@ func (s *Settings) params() build.Params {
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
 	timeout, _ := farmdir.ParseWorkerTimeout(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
 	p.LeaseMillis = cmp.Or(timeout, p.LeaseMillis)
+	if !s.Private {
+		p.MillisPerMB = build.SlowLineMillisPerMB
+	}
 	return p
 }
 

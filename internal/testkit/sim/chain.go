@@ -28,6 +28,7 @@ import (
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/proxyserver"
 	"gavel/internal/reapi/tokens"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -51,6 +52,7 @@ const (
 type siting struct {
 	bidders int
 	far     bool
+	amend   []func(*raftfsm.Genesis)
 }
 
 // sites is a farm without faults that has real workers.
@@ -73,7 +75,7 @@ func (l siting) run(dir string, seed uint64, accounts int, runner sandbox.Runner
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, siting: l, ctx: ctx, runner: runner, slots: slots}
-	if s.farm, err = found(dir, s.random, 3, l.bidders, crew, accounts); err != nil {
+	if s.farm, err = found(dir, s.random, 3, l.bidders, crew, accounts, l.amend...); err != nil {
 		return fmt.Errorf("founding the simulated farm: %w", err)
 	}
 	for _, n := range s.farm.nodes {
