@@ -79,6 +79,7 @@
 //	member_class.go         which class the worker declares, and which class a result has
 //	member_tools.go         when the machine's tools have changed
 //	member_health.go        when the worker is sick
+//	member_rest.go          when the worker rests after a run that hit a limit
 //	member_selftest.go      whether the container engine answers and the sandbox starts
 //
 //	state_directory.go      which process owns the directory, and the mark on its containers and images

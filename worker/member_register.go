@@ -34,9 +34,6 @@ func (w *worker) register(ctx context.Context) error {
 			return err
 		}
 	}
-	if warning := c.MemoryWarning(); warning != "" && w.latest.Load().GetStanding().GetStakeNeeded() > 0 {
-		w.log.Warn(warning)
-	}
 	w.mu.Lock()
 	w.told = offer
 	w.mu.Unlock()

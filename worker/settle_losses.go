@@ -42,6 +42,7 @@ type stakeState struct {
 	key         build.ID // of record; it differs for each farm, account and recovery
 	record      lossRecord
 	understaked bool
+	priced      bool           // the worker's pool has prices
 	refill      escrow.Credits // what the worker may add to its stake now
 }
 
@@ -73,6 +74,12 @@ func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 		}
 	}
 	needed := escrow.Credits(s.StakeNeeded)
+	if needed > 0 && !now.priced {
+		now.priced = true
+		if warning := w.config.MemoryWarning(); warning != "" {
+			w.log.Warn(warning)
+		}
+	}
 	if short := needed > 0 && stake < needed && !draining; short != now.understaked {
 		now.understaked = short
 		if short {
