@@ -110,6 +110,9 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	case build.TypeCancel:
 		return decoded(m, func(p *build.Cancel) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {
+				if b.Leave(sender, m.Request) {
+					return build.Outcome{} // it has no subject, because the build goes on
+				}
 				if sender == s.adminID() {
 					return b.CancelAsAdmin(e, sender)
 				}

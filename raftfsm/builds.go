@@ -37,10 +37,12 @@ type builds struct {
 	moving    []*build.Build // live builds that are not just waiting in a queue, oldest first
 	agenda    agenda         // index of the builds in moving, by the parties that have duties in them
 	backlog   backlog
-	settled   []ID              // retained settled builds, oldest first
-	differing []*build.Build    // the newest evidenceBuilds settled builds whose results differ
-	verified  map[ID]ID         // newest retained build with a verified result, by cache key
-	queues    map[string]*queue // by pool
+	settled   []ID                  // retained settled builds, oldest first
+	differing []*build.Build        // the newest evidenceBuilds settled builds whose results differ
+	verified  map[ID]ID             // newest retained build with a verified result, by cache key
+	joinable  map[ID][]*build.Build // live builds that a submission may join, by cache key, oldest first
+	nextTries map[ID]ID             // live and retained builds that replace another, by build.TryKey
+	queues    map[string]*queue     // by pool
 	deadlines deadlineQueue
 	listed    map[ID]lists // for each build with InParts, the addresses of its worker lists when last touched
 }
@@ -184,6 +186,8 @@ func (bs *builds) submitted() uint64 { return bs.sequence }
 func (bs *builds) add(b *build.Build) {
 	bs.sequence++
 	bs.byID[b.ID], bs.live[b.ID] = b, b
+	bs.indexForJoins(b)
+	bs.indexTry(b)
 }
 
 // changed updates the indexes after a transition of b. It returns true if b has just
@@ -197,6 +201,7 @@ func (bs *builds) changed(b *build.Build) (settled bool) {
 		return false
 	}
 	delete(bs.live, b.ID)
+	bs.indexForJoins(b)
 	bs.settlements++
 	b.SettledOrder = bs.settlements
 	bs.retain(b)
@@ -265,6 +270,7 @@ func (bs *builds) forgetSettled() {
 	for len(bs.settled) > bs.retained {
 		old := bs.byID[bs.settled[0]]
 		bs.dropFromCache(old)
+		bs.forgetTry(old)
 		if len(bs.differing) > 0 && bs.differing[0] == old {
 			bs.dropOldestDiffering()
 		}
@@ -298,12 +304,15 @@ func (bs *builds) codeCounts(c *wire.Coder) {
 func (bs *builds) rebuild() {
 	bs.live, bs.moving, bs.queues, bs.deadlines = map[ID]*build.Build{}, nil, map[string]*queue{}, deadlineQueue{}
 	bs.settled, bs.verified, bs.listed = nil, map[ID]ID{}, map[ID]lists{}
+	bs.joinable, bs.nextTries = map[ID][]*build.Build{}, map[ID]ID{}
 	bs.agenda, bs.differing, bs.backlog = newAgenda(), nil, backlog{workers: map[ID]*workerBacklog{}, noted: map[ID]backlogNote{}}
 	for id, b := range bs.byID { // the order does not matter: each index is a set or sorts itself
 		bs.touch(kindBuild, id)
 		bs.touchLists(b)
+		bs.indexTry(b)
 		if b.State != build.Settled {
 			bs.live[id] = b
+			bs.indexForJoins(b)
 			bs.indexBuild(b)
 		}
 	}

@@ -2,22 +2,37 @@ package raftfsm
 
 import "gavel/raftfsm/build"
 
-// Submission is the result of checking a submitted build. If Taken or Answered is true, no money moves and
-// nothing is recorded, and Outcome.Subject is a build that is already in the farm state.
+// Submission is the result of checking a submitted build. If Taken, Answered or Joined is true, no money moves, and
+// Outcome.Subject is a build that is already in the farm state.
 type Submission struct {
 	Outcome  build.Outcome
 	Taken    bool // the submission is a duplicate; Outcome.Subject is the build that the original created
 	Answered bool // cache hit: the verified result of the build Outcome.Subject is reused
+	Joined   bool // the request waits for the equal build Outcome.Subject, which is under way
 }
 
 // Submission checks a submitted build. Both Apply and the coordinator that receives the submission call
 // this method, so that they give the same answer.
 func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submission {
-	return s.classifySubmission(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
+	if t.Replaces != (ID{}) && !s.Rules().Has(build.RuleTries) {
+		return Submission{Outcome: refuseTry()}
+	} else if t.Replaces != (ID{}) {
+		if id, ok := s.NextTry(build.TryKey(sender, t.Replaces, t)); ok {
+			return Submission{Outcome: build.Outcome{Subject: id}, Taken: true}
+		}
+	}
+	judged := s.classifySubmission(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
+	if judged.Taken || judged.Answered {
+		return judged
+	}
+	if b := s.joinable(sender, t); b != nil { // also after a refusal, because a request that joins needs no credits and no workers
+		return Submission{Outcome: build.Outcome{Subject: b.ID}, Joined: true}
+	}
+	return judged
 }
 
 func (j *Submission) makesBuild() bool {
-	return j.Outcome.Code == build.Done && !j.Taken && !j.Answered
+	return j.Outcome.Code == build.Done && !j.Taken && !j.Answered && !j.Joined
 }
 
 // classifySubmission decides whether a submission is a duplicate, is refused, is a cache hit, or needs a new build. It
@@ -36,10 +51,15 @@ func (s *State) classifySubmission(requester ID, request [16]byte, t *build.Term
 	return Submission{}
 }
 
-// submit creates a build for a submission, unless it was sent before or an earlier
-// result can be reused.
+// submit creates a build for a submission, unless it was sent before, an earlier
+// result can be reused, or an equal build is under way.
 func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcome {
 	judged := s.Submission(sender, request, t)
+	if judged.Joined {
+		b := s.builds.liveBuild(judged.Outcome.Subject)
+		b.Joined++
+		s.changed(b)
+	}
 	if !judged.makesBuild() {
 		return judged.Outcome
 	}
@@ -57,6 +77,7 @@ func (s *State) createBuild(requester ID, request [16]byte, t *build.Terms, orde
 		s.orders.recordSubmitted(order, b)
 	}
 	s.jobs.recordSubmitted(b, pool)
+	s.inheritWaiting(b)
 	s.builds.add(b)
 	s.changed(b)
 	return build.Outcome{Subject: b.ID}
@@ -90,6 +111,9 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	}
 	if _, hit := s.cached(requester, t); hit {
 		return build.Outcome{}
+	}
+	if out := s.checkTry(t); out.Code != build.Done {
+		return out
 	}
 	if out := s.roomForBuild(); out.Code != build.Done {
 		return out
@@ -176,7 +200,7 @@ func (s *State) roomForBuild() build.Outcome {
 // submission, if there is one.
 func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 	pool, ok := s.markets.pool(t.Pool)
-	if !ok || !t.Cached {
+	if !ok || !t.Cached || t.Replaces != (ID{}) { // a next try must exist, so that the earlier one leads to it
 		return nil, false
 	}
 	owners := []ID{requester}

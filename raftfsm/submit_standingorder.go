@@ -243,6 +243,8 @@ func (s *State) openOrder(owner ID, request [16]byte, m *build.OpenOrder) build.
 func (s *State) SubmissionFor(sender ID, request [16]byte, m *build.SubmitFor) Submission {
 	o := s.orders.order(m.Order)
 	switch {
+	case m.Terms.Replaces != ID{}:
+		return Submission{Outcome: refuseTry()}
 	case s.ShareIndex(sender) == 0:
 		return Submission{Outcome: build.Refuse(build.CodeNotAllowed, "only a coordinator may submit under a standing order")}
 	case o == nil:

@@ -54,12 +54,12 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	return f.DownloadUnchecked(ctx, id, to)
 }
 
-// Result returns enough of a build's report to judge the build. Unlike [Farm.Report], it saves no attestations, reads
+// Result returns enough of a report to judge the newest try of a request. Unlike [Farm.Report], it saves no attestations, reads
 // no log, and waits for nothing.
 func (f *Farm) Result(ctx context.Context, id [32]byte) (*Report, error) {
-	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	b, err := f.lastTry(ctx, id)
 	if err != nil {
-		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
+		return nil, err
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -82,10 +82,11 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 	if err := CheckTarget(to); err != nil {
 		return err
 	}
-	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	b, err := f.lastTry(ctx, id)
 	if err != nil {
-		return fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
+		return err
 	}
+	id = [32]byte(b.Id)
 	switch {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
 		return fmt.Errorf("build %s is %s, so there is nothing to download yet. To see its progress, run `gavel status`", shortid.Of(id), b.State)

@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
+	"gavel/internal/base/shortid"
 	"gavel/internal/deps"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
@@ -97,7 +98,7 @@ type Order struct {
 	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
 	Expect     []build.Expected // the digests that the outputs should have, such as those published with a release
-	Cached     bool             // reuse this account's earlier verified result, if there is one
+	Cached     bool             // reuse this account's earlier verified result, or join its equal build that is under way
 
 	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's earlier
 	// builds of the command. It is not part of the action.
@@ -111,6 +112,8 @@ type Order struct {
 	// Journal, if set, records the id of each build of the order. It may also supply an earlier build, which is then
 	// resumed instead of submitting a new one.
 	Journal Journal
+
+	replaces [32]byte // the try before this one, if Run places the order again
 }
 
 // Placed describes an Order that the farm has accepted as a build.
@@ -119,6 +122,7 @@ type Placed struct {
 	Pool    *gavelv1.Pool    // the build's pool
 	Receipt *gavelv1.Receipt // the farm's signed receipt; nil if the order's Journal has named the build
 	Reused  bool             // the farm answered with an earlier build of this account, at no cost
+	Joined  bool             // the request waits for an equal build of this account that is under way, at no cost
 
 	digest [32]byte       // of the order, for its Journal
 	inputs *upload.Inputs // nil if the order has its own Upload
@@ -256,6 +260,9 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(inputBytes) + d.imageBytes
+	if build.Rules(d.info.Rules).Has(build.RuleTries) {
+		terms.Replaces = o.replaces
+	}
 	if resumed, err := f.resume(ctx, d); resumed != nil || err != nil {
 		return resumed, err
 	}
@@ -285,9 +292,13 @@ func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *g
 	}
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest(), inputs: d.inputs}
 	f.keepWithheld(o, placed.ID)
-	if d.terms.Cached {
-		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error, Reused is false
+	if d.terms.Cached && d.terms.Replaces == (build.ID{}) && placed.ID != d.sent {
+		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error it counts as joined, which is free too
 		placed.Reused = earlier.GetState() == build.Settled.String()
+		placed.Joined = !placed.Reused
+	}
+	if placed.Joined {
+		f.Tell("the equal build %s of your account is under way, so this request joins it and costs nothing", shortid.Of(placed.ID))
 	}
 	return placed, earlier, nil
 }

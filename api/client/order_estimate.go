@@ -37,6 +37,7 @@ type draft struct {
 	terms      *build.Terms
 	imageBytes uint64
 	inputs     *upload.Inputs // nil until the directory is uploaded
+	sent       build.ID       // the id that the last submission has, if the farm makes a build of it
 
 	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
 	estimate buildsize.Estimate

@@ -45,6 +45,7 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 	}
 	f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
+	t.Replaces = d.terms.Replaces
 	*d, d.terms = fitted, t
 	return true
 }

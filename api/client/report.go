@@ -132,8 +132,12 @@ type Report struct {
 	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
-	// Replaces lists the earlier tries of this build that were stopped or interrupted, oldest first. The requester paid for those too.
+	// Replaces lists the earlier tries of this request, oldest first, each with its own cost. Overview.Cost includes them.
 	Replaces []*Report `json:"replaces,omitempty"`
+	// Reused says that an earlier build's result answered the request. Joined says that the request waited for an equal
+	// build that was under way. Overview.Cost is then 0, because another request pays. Only the report of a submission sets them.
+	Reused bool `json:"cached,omitempty"`
+	Joined bool `json:"joined,omitempty"`
 
 	// Fined lists the workers that lost some stake but were not slashed. For example, if the build may be non-deterministic,
 	// a worker whose result differs from the panel's choice is fined instead of slashed.
@@ -160,7 +164,6 @@ type Report struct {
 	Lapsed    []Fine   `json:"-"` // the fines of workers that did not finish a run or open a bid
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
-	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
 	Doing     string   `json:"-"` // what an unfinished build is doing now, and for how long
 
 	MaxPrice    int64               `json:"-"` // the most that the builder could be paid

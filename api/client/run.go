@@ -54,7 +54,8 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if err != nil {
 			return nil, err
 		}
-		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
+		r.Poisoned = append(r.Poisoned, poisoned...)
+		r.addPlacement(placed)
 		id, _ := hex.DecodeString(r.Build)
 		if r.Contradicted && !t.order.Cached {
 			_ = f.Record(ctx, id, false) // record the result as unused; otherwise gavel confirm assumes it was used
@@ -65,6 +66,9 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if w.Ended != nil {
 			w.Ended(r)
 		}
+		if why != notAgain && !r.Reused && !r.Joined {
+			copy(t.order.replaces[:], id)
+		}
 		switch why {
 		case againCold:
 			f.Tell("%s got different results with and without the warm cache, so the build is submitted again without --warm", strings.Join(r.Poisoned, ", "))
@@ -73,6 +77,11 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			f.Tell("%s built a result that more machines contradict than confirm, so the build is submitted again", r.Winner)
 			t.order.Cached = false
 		default:
+			if r.Joined && r.Stopped() { // the limits of the other request allow no further try
+				f.Tell("%s. This request now gets a build of its own", r.Reason)
+				t.order.Cached = false
+				continue
+			}
 			if !r.Reused || !t.order.Cached || !t.order.NoCommit || r.testFailure() == "" {
 				f.tellMissed(placed, r)
 				return r, nil
@@ -100,7 +109,7 @@ func (f *Farm) tellMissed(placed *Placed, r *Report) {
 // Finish also resubmits a build that was interrupted because workers stopped responding. It does so at most three
 // times, and only if the interruption happens during the call.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
-	r, _, err := f.finish(ctx, id, tries{}, seen)
+	r, _, err := f.finish(ctx, f.lastKnownTry(ctx, id), tries{}, seen)
 	return r, err
 }
 
@@ -148,14 +157,17 @@ func (t *tries) next(b *gavelv1.Build, r *Report, own bool) retryReason {
 // finish waits for a build, and resubmits it each time it is stopped or interrupted. It returns the last report, and
 // the reason to place the order again, if there is one.
 func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gavelv1.Build)) (*Report, retryReason, error) {
-	for replaces := []*Report(nil); ; t.live = true {
-		var last *gavelv1.Build
-		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
-			last, t.live = b, t.live || b.Verdict == ""
+	var replaces []*Report
+	for first := true; ; first, t.live = false, true {
+		r, last, err := f.waitForTry(ctx, id, func(b *gavelv1.Build) {
+			t.live = t.live || b.Verdict == ""
 			if seen != nil {
 				seen(b)
 			}
 		})
+		if err == nil && first {
+			replaces, err = f.earlierTries(ctx, last)
+		}
 		if err != nil {
 			return nil, notAgain, err
 		}
@@ -167,13 +179,14 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		if why == againInterrupted {
 			f.Tell("workers were silent (they stopped responding), so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
 		} else if why != againStopped {
-			r.Replaces = replaces
+			r.addTries(replaces)
 			return r, why, nil
 		}
 		id, err = f.resubmit(ctx, last)
 		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
 		if unsent || errors.As(err, new(buildterms.TooLowError)) || errors.As(err, new(*api.RefusedError)) {
-			r.Replaces, r.Reason = replaces, words.Sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
+			r.addTries(replaces)
+			r.Reason = words.Sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, notAgain, nil
 		}
 		if err != nil {

@@ -70,7 +70,11 @@ func resultEvicted(refused *api.RefusedError) bool {
 // resubmit returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
 // exists yet. The inputs are already uploaded.
 func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
-	if ended.Status == buildsize.Stopped {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return id, err
+	}
+	if ended.Status == buildsize.Stopped && !build.Rules(info.Rules).Has(build.RuleTries) { // newer rules answer with the next try
 		own, err := f.ownBuilds(ctx)
 		if err != nil {
 			return id, err
@@ -85,10 +89,6 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 	request := wire.NewHasher("replace").Var(ended.Id).Sum() // derived from the ended build, so that two concurrent callers create only one build
 	waiter := f.newEscrowWaiter(f.Farm())
 	for {
-		info, err := f.Info(ctx)
-		if err != nil {
-			return id, err
-		}
 		t, pool, err := nextTerms(ended, info)
 		if err != nil {
 			return id, err
@@ -100,6 +100,9 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 			return [32]byte(receipt.Subject), nil
 		}
 		if !lacksFunds(err) || !waiter.await(ctx, t.Budget+t.Priority) {
+			return id, err
+		}
+		if info, err = f.Info(ctx); err != nil {
 			return id, err
 		}
 	}
@@ -133,6 +136,9 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 	} else if fees := buildsize.Params(info); t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() &&
 		t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(pool.SpotRate)) {
 		t.Budget -= cost
+	}
+	if build.Rules(info.Rules).Has(build.RuleTries) {
+		t.Replaces = build.ID(ended.Id)
 	}
 	const step = buildterms.DeadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
 	t.DeadlineMillis = ended.SettledMillis + max(0, info.FarmMillis-ended.SettledMillis)/step*step + buildterms.DeadlineMillis

@@ -89,12 +89,13 @@ func (f *Farm) resume(ctx context.Context, d *draft) (*Placed, error) {
 func (f *Farm) sendTerms(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
 	var request [16]byte
 	_, _ = rand.Read(request[:]) // never fails
+	account, err := f.Account(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d.sent = build.BuildID(f.Cluster(), account, request, d.terms)
 	if d.order.Journal != nil {
-		account, err := f.Account(ctx)
-		if err != nil {
-			return nil, err
-		}
-		d.order.Journal.Note(d.digest(), build.BuildID(f.Cluster(), account, request, d.terms))
+		d.order.Journal.Note(d.digest(), d.sent)
 	}
 	return f.DoAs(ctx, request, build.TypeSubmit, &build.Submit{Terms: *d.terms})
 }

@@ -11,7 +11,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/shortid"
 	"gavel/internal/logins"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/gather"
@@ -21,9 +20,38 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Wait waits until a build has a result, and returns its report. It calls `seen`, which may
-// be nil, for each change of the build.
+// Wait waits until the newest try of a request has a result, and returns the request's report. It calls `seen`, which may
+// be nil, for each change of that build. It never submits a build again; Finish does.
 func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
+	r, last, err := f.waitForTry(ctx, f.lastKnownTry(ctx, id), seen)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := f.earlierTries(ctx, last)
+	if err != nil {
+		return nil, err
+	}
+	r.addTries(earlier)
+	return r, nil
+}
+
+// lastKnownTry is LastTry for a caller that waits for the build next. The wait outlasts a change of leader, and reports any other error.
+func (f *Farm) lastKnownTry(ctx context.Context, id [32]byte) [32]byte {
+	last, _ := f.LastTry(ctx, id)
+	return last
+}
+
+// waitForTry waits for one build, and returns its own report and its last state.
+func (f *Farm) waitForTry(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, *gavelv1.Build, error) {
+	last, err := f.awaitResult(ctx, id, seen)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := Gather(ctx, f, last, EvidencePatience)
+	return r, last, err
+}
+
+func (f *Farm) awaitResult(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*gavelv1.Build, error) {
 	var last *gavelv1.Build
 	following, lost := context.WithCancelCause(ctx)
 	defer lost(nil)
@@ -56,7 +84,7 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 		}
 		return nil, errors.New("the farm stopped sending status updates before the build had a result")
 	}
-	return Gather(ctx, f, last, EvidencePatience)
+	return last, nil
 }
 
 // timeoutCause returns context.Cause(ctx) if the deadline of ctx is past or within deadlineSlack, and err otherwise. The
@@ -99,12 +127,34 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 	}
 }
 
-// Report returns a build's report as it is now.
+// Report returns the report of the request to which a build belongs, as it is now.
 func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
-	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	b, err := f.lastTry(ctx, id)
 	if err != nil {
-		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
+		return nil, err
 	}
+	r, err := f.reportOfTry(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := f.earlierTries(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	r.addTries(earlier)
+	return r, nil
+}
+
+// Report returns the report of a placed order as it is now. Unlike Farm.Report, it knows whether another request pays.
+func (p *Placed) Report(ctx context.Context, f *Farm) (*Report, error) {
+	r, err := f.Report(ctx, p.ID)
+	if err == nil {
+		r.addPlacement(p)
+	}
+	return r, err
+}
+
+func (f *Farm) reportOfTry(ctx context.Context, b *gavelv1.Build) (*Report, error) {
 	if b.State == build.Settled.String() || b.State == build.Pricing.String() {
 		return Gather(ctx, f, b, shownTimeout)
 	}

@@ -21,6 +21,7 @@ var (
 	bucketPlaces = []byte("places") // build id → number of its block
 	bucketBuilds = []byte("builds") // build id → canonical record, as formats before 10 wrote it; places comes first
 	bucketOrder  = []byte("order")  // sequence of submission, 8 bytes big-endian → build id
+	bucketTries  = []byte("tries")  // build.TryKey → id of the build that replaces another
 )
 
 // Archive is this node's own file of settled builds, in which they stay after they have left the farm state. A node
@@ -44,7 +45,7 @@ func OpenArchive(path string) (*Archive, error) {
 		return nil, fmt.Errorf("opening the archive %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{bucketBlocks, bucketPlaces, bucketBuilds, bucketOrder} {
+		for _, name := range [][]byte{bucketBlocks, bucketPlaces, bucketBuilds, bucketOrder, bucketTries} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -78,6 +79,12 @@ func (a *Archive) Put(builds []*build.Build) error {
 			if err := order.Put(key(b.Sequence), b.ID[:]); err != nil {
 				return err
 			}
+			if b.Terms.Replaces != (ID{}) {
+				try := build.TryKey(b.Requester, b.Terms.Replaces, &b.Terms)
+				if err := tx.Bucket(bucketTries).Put(try[:], b.ID[:]); err != nil {
+					return err
+				}
+			}
 		}
 		return a.blocks.write(tx, newer)
 	})
@@ -97,6 +104,15 @@ func (a *Archive) Get(id ID) (b *build.Build, err error) {
 		return err
 	})
 	return b, err
+}
+
+// NextTry returns the archived build that has the key build.TryKey, or zero.
+func (a *Archive) NextTry(try ID) (id ID, err error) {
+	err = a.db.View(func(tx *bbolt.Tx) error {
+		copy(id[:], tx.Bucket(bucketTries).Get(try[:]))
+		return nil
+	})
+	return id, err
 }
 
 func (a *Archive) get(tx *bbolt.Tx, id ID) (*build.Build, error) {

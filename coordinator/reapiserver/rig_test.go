@@ -135,6 +135,8 @@ func (r *rig) Status() consensus.Status {
 // nothing is an empty archive and an empty log.
 type nothing struct{ service.Evidence }
 
+func (nothing) NextTry(build.ID) (build.ID, error) { return build.ID{}, nil }
+
 func (nothing) Get(build.ID) (*build.Build, error)            { return nil, farmtasks.ErrNotArchived }
 func (nothing) Lookup(build.ID) (*logpublisher.Logged, error) { return nil, nil }
 

@@ -76,6 +76,9 @@ func view(b *build.Build, d directory, who accessLevel) *gavelv1.Build {
 	if pool != nil {
 		v.DomainKind, v.Lane = pool.Domain.String(), pool.Lane.String()
 	}
+	if b.Terms.Replaces != (build.ID{}) {
+		v.Replaces = idBytes(b.Terms.Replaces)
+	}
 	v.State = shownState(b, who)
 	if decided || who == insider {
 		v.Version = b.Version

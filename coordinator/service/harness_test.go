@@ -243,6 +243,8 @@ func (f *farm) VouchStored(context.Context, build.ID, build.ID) ([]byte, error) 
 	return []byte{1}, nil
 }
 
+func (*farm) NextTry(build.ID) (build.ID, error) { return build.ID{}, nil }
+
 // Get implements Archive.
 func (f *farm) Get(id build.ID) (*build.Build, error) {
 	f.mu.Lock()

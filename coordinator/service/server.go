@@ -59,6 +59,8 @@ type Duties interface {
 type Archive interface {
 	// Get returns a build, or an error wrapping farmtasks.ErrNotArchived.
 	Get(id build.ID) (*build.Build, error)
+	// NextTry returns the build that has the key build.TryKey, or zero.
+	NextTry(try build.ID) (build.ID, error)
 }
 
 // Evidence is this node's transparency log. logpublisher.Publisher implements it.

@@ -61,7 +61,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if err != nil || outcome.Code != build.Done && !judged.Answered { // if an existing result is reused, no worker is needed
 		return outcome, err
 	}
-	if !judged.Answered { // an account that waits for room begins no build, whose outputs would need more
+	if !judged.Answered && !judged.Joined { // an account that waits for room begins no build, whose outputs would need more
 		if err := s.Blobs.checkRoom(ctx, recipient{requester: requester}, cas.Empty, false); err != nil {
 			return build.Outcome{}, err
 		}

@@ -163,6 +163,7 @@ func (b *Build) Clone() *Build {
 	c.Terms.Expect = slices.Clone(b.Terms.Expect)
 	c.Transfers = slices.Clone(b.Transfers)
 	c.Used = slices.Clone(b.Used)
+	c.Left = slices.Clone(b.Left)
 	if b.Contest != nil {
 		contest := *b.Contest
 		c.Contest = &contest

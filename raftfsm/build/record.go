@@ -266,6 +266,10 @@ type Build struct {
 	// NoLots is true if the revealed bids alone decide the auction, so that no tie-breaking signature (Sigma) is needed. It
 	// is set only under RuleLotsOnlyIfNeeded.
 	NoLots bool
+	// Joined counts the later requests that wait for this build, or have waited for it. Left has the request ids of the
+	// cancellations that have left the build to the other requests. Both are set only under RuleJoins.
+	Joined uint32
+	Left   [][16]byte
 }
 
 // Code encodes or decodes the value in its canonical form.
@@ -369,6 +373,10 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleLotsOnlyIfNeeded) {
 		c.Bool(&b.NoLots)
+	}
+	if b.Rules.Has(RuleJoins) {
+		c.U32(&b.Joined)
+		wire.List(c, &b.Left, maxJoined, (*wire.Coder).Bytes16)
 	}
 }
 

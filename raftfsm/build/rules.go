@@ -29,7 +29,7 @@ const (
 	RulesShared       Rules = 11 // the members of a team read each other's logs
 	RulesFair         Rules = 12 // nobody chooses validators by what they claim
 	RulesSized        Rules = 13 // the machines of a pool may differ in size
-	RulesPaid         Rules = 14 // a spot pool pays its validators for their time
+	RulesPaid         Rules = 14 // validators are paid for their time, and a request is paid once
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
 	NewestRules = RulesPaid
 )
@@ -219,6 +219,8 @@ const (
 
 	RuleFourthTranscript = Rule(RulesPaid) // a transcript has version 4
 	RuleSpotRate         = Rule(RulesPaid) // a spot pool pays validators a rate for their time, and leaves out workers that ask more
+	RuleTries            = Rule(RulesPaid) // terms may name the build that they try again, and a build is tried again only once
+	RuleJoins            = Rule(RulesPaid) // a submission that may use the cache joins an equal build that is under way
 )
 
 // Has reports whether a version has a rule.

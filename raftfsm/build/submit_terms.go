@@ -59,6 +59,9 @@ type Terms struct {
 	// Once confirms that the requester wants no rebuild (a SamplePPM of 0) although the action is not a test. It is allowed
 	// only in private pools, under RuleBuildsOnce.
 	Once bool
+	// Replaces, unless zero, is an earlier try of the same request, such as a build that a rate pool has stopped. It is
+	// allowed under RuleTries.
+	Replaces ID
 }
 
 // Expected is an output's published digest.
@@ -105,21 +108,17 @@ const (
 	termsSize
 	termsWarm
 	termsOnce
-	termsKnown = 1<<iota - 1
+	termsReplaces
 )
 
 func (t *Terms) codeOptions(c *wire.Coder) {
 	var has uint8
-	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared(), len(t.Warm) > 0, t.Once} {
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared(), len(t.Warm) > 0, t.Once, t.Replaces != ID{}} {
 		if set {
 			has |= 1 << i
 		}
 	}
 	c.U8(&has)
-	if has > termsKnown {
-		c.Refuse("bool is %d", has) // the words of the releases, which an old log may have as an outcome
-		return
-	}
 	if has&termsValued != 0 {
 		t.Value.Code(c)
 	}
@@ -139,6 +138,12 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 		c.Strings(&t.Warm, maxWarm, maxWarmBytes)
 		if c.Err() == nil && len(t.Warm) == 0 {
 			c.Refuse("an empty list of warm directories must be omitted")
+		}
+	}
+	if has&termsReplaces != 0 {
+		c.Bytes32(&t.Replaces)
+		if c.Err() == nil && t.Replaces == (ID{}) {
+			c.Refuse("an empty id of an earlier try must be omitted")
 		}
 	}
 	if c.Decoding() {

@@ -1673,95 +1673,99 @@ func (x *GetBuildRequest) GetBuild() []byte {
 }
 
 type Build struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	Id                 []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Requester          []byte                 `protobuf:"bytes,2,opt,name=requester,proto3" json:"requester,omitempty"`
-	State              string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
-	Verdict            string                 `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"` // empty before there is one
-	Reason             string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`   // a sentence, for a person
-	Pool               string                 `protobuf:"bytes,6,opt,name=pool,proto3" json:"pool,omitempty"`
-	House              bool                   `protobuf:"varint,7,opt,name=house,proto3" json:"house,omitempty"` // amounts and auctioneer mean nothing
-	Platform           string                 `protobuf:"bytes,8,opt,name=platform,proto3" json:"platform,omitempty"`
-	ActionDigest       []byte                 `protobuf:"bytes,9,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"`
-	ActionBytes        uint64                 `protobuf:"varint,10,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
-	SubmittedMillis    int64                  `protobuf:"varint,11,opt,name=submitted_millis,json=submittedMillis,proto3" json:"submitted_millis,omitempty"` // farm times; 0 where not reached
-	OpenedMillis       int64                  `protobuf:"varint,12,opt,name=opened_millis,json=openedMillis,proto3" json:"opened_millis,omitempty"`
-	AwardedMillis      int64                  `protobuf:"varint,13,opt,name=awarded_millis,json=awardedMillis,proto3" json:"awarded_millis,omitempty"`
-	StartedMillis      int64                  `protobuf:"varint,14,opt,name=started_millis,json=startedMillis,proto3" json:"started_millis,omitempty"`
-	CommittedMillis    int64                  `protobuf:"varint,15,opt,name=committed_millis,json=committedMillis,proto3" json:"committed_millis,omitempty"`
-	VerdictMillis      int64                  `protobuf:"varint,16,opt,name=verdict_millis,json=verdictMillis,proto3" json:"verdict_millis,omitempty"`
-	SettledMillis      int64                  `protobuf:"varint,17,opt,name=settled_millis,json=settledMillis,proto3" json:"settled_millis,omitempty"`
-	DeadlineMillis     int64                  `protobuf:"varint,18,opt,name=deadline_millis,json=deadlineMillis,proto3" json:"deadline_millis,omitempty"`
-	Auctioneer         string                 `protobuf:"bytes,19,opt,name=auctioneer,proto3" json:"auctioneer,omitempty"` // name
-	Bids               uint32                 `protobuf:"varint,20,opt,name=bids,proto3" json:"bids,omitempty"`
-	Reveals            uint32                 `protobuf:"varint,21,opt,name=reveals,proto3" json:"reveals,omitempty"`
-	Eligible           uint32                 `protobuf:"varint,22,opt,name=eligible,proto3" json:"eligible,omitempty"` // domains
-	Stake              int64                  `protobuf:"varint,23,opt,name=stake,proto3" json:"stake,omitempty"`       // S, micro-credits
-	Winner             string                 `protobuf:"bytes,24,opt,name=winner,proto3" json:"winner,omitempty"`      // name
-	WinnerId           []byte                 `protobuf:"bytes,25,opt,name=winner_id,json=winnerId,proto3" json:"winner_id,omitempty"`
-	Price              int64                  `protobuf:"varint,26,opt,name=price,proto3" json:"price,omitempty"` // the winner's bid
-	Reference          int64                  `protobuf:"varint,27,opt,name=reference,proto3" json:"reference,omitempty"`
-	Payment            int64                  `protobuf:"varint,28,opt,name=payment,proto3" json:"payment,omitempty"` // what the winner was paid; negative: what it paid
-	Attempts           []*Attempt             `protobuf:"bytes,29,rep,name=attempts,proto3" json:"attempts,omitempty"`
-	Transfers          []*Transfer            `protobuf:"bytes,30,rep,name=transfers,proto3" json:"transfers,omitempty"`
-	Result             []byte                 `protobuf:"bytes,31,opt,name=result,proto3" json:"result,omitempty"`     // the delivered result's digest; after the verdict
-	Manifest           []byte                 `protobuf:"bytes,32,opt,name=manifest,proto3" json:"manifest,omitempty"` // SHA-256 of the delivered manifest
-	ManifestBytes      uint64                 `protobuf:"varint,33,opt,name=manifest_bytes,json=manifestBytes,proto3" json:"manifest_bytes,omitempty"`
-	ExitCode           uint32                 `protobuf:"varint,34,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
-	Status             string                 `protobuf:"bytes,35,opt,name=status,proto3" json:"status,omitempty"`          // how the delivered result's command ended
-	Delivered          bool                   `protobuf:"varint,36,opt,name=delivered,proto3" json:"delivered,omitempty"`   // outputs can be downloaded
-	Validators         uint32                 `protobuf:"varint,37,opt,name=validators,proto3" json:"validators,omitempty"` // k asked for
-	SampledOut         bool                   `protobuf:"varint,38,opt,name=sampled_out,json=sampledOut,proto3" json:"sampled_out,omitempty"`
-	Once               bool                   `protobuf:"varint,340,opt,name=once,proto3" json:"once,omitempty"`         // after the verdict: the terms ask for no rebuild
-	Defaulted          []string               `protobuf:"bytes,39,rep,name=defaulted,proto3" json:"defaulted,omitempty"` // names of winners that defaulted
-	Slashed            []string               `protobuf:"bytes,40,rep,name=slashed,proto3" json:"slashed,omitempty"`     // names
-	Version            uint64                 `protobuf:"varint,41,opt,name=version,proto3" json:"version,omitempty"`    // grows with every change
-	RequesterName      string                 `protobuf:"bytes,42,opt,name=requester_name,json=requesterName,proto3" json:"requester_name,omitempty"`
-	MaximumPrice       int64                  `protobuf:"varint,43,opt,name=maximum_price,json=maximumPrice,proto3" json:"maximum_price,omitempty"`
-	DomainKind         string                 `protobuf:"bytes,44,opt,name=domain_kind,json=domainKind,proto3" json:"domain_kind,omitempty"` // "operator" or "machine"
-	RaftIndex          uint64                 `protobuf:"varint,45,opt,name=raft_index,json=raftIndex,proto3" json:"raft_index,omitempty"`   // at which the view was taken
-	Signal             uint32                 `protobuf:"varint,46,opt,name=signal,proto3" json:"signal,omitempty"`                          // that ended the delivered result's command, where one did
-	Opened             []*Bid                 `protobuf:"bytes,47,rep,name=opened,proto3" json:"opened,omitempty"`                           // after the award
-	Lane               string                 `protobuf:"bytes,48,opt,name=lane,proto3" json:"lane,omitempty"`
-	Priority           int64                  `protobuf:"varint,49,opt,name=priority,proto3" json:"priority,omitempty"`                                   // the extra that was offered for a place in the queue
-	PriorityCharge     int64                  `protobuf:"varint,50,opt,name=priority_charge,json=priorityCharge,proto3" json:"priority_charge,omitempty"` // what it cost, if the build was awarded
-	Epoch              uint64                 `protobuf:"varint,51,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // of a batch pool, 0 before it is allotted
-	Priced             bool                   `protobuf:"varint,52,opt,name=priced,proto3" json:"priced,omitempty"`                                       // the epoch has been cleared
-	Share              int64                  `protobuf:"varint,53,opt,name=share,proto3" json:"share,omitempty"`                                         // what the clearing pays for it; metered: a core-second
-	Seal               uint64                 `protobuf:"varint,54,opt,name=seal,proto3" json:"seal,omitempty"`                                           // whose signature its draws follow from
-	Slot               uint64                 `protobuf:"varint,55,opt,name=slot,proto3" json:"slot,omitempty"`                                           // of a lottery
-	Vary               []string               `protobuf:"bytes,56,rep,name=vary,proto3" json:"vary,omitempty"`                                            // dimensions that validators vary
-	Dependences        []*Dependence          `protobuf:"bytes,57,rep,name=dependences,proto3" json:"dependences,omitempty"`                              // what the result was found to depend on; after the verdict
-	Expected           []*Expected            `protobuf:"bytes,58,rep,name=expected,proto3" json:"expected,omitempty"`                                    // digests that somebody else published for outputs
-	Contest            *Contest               `protobuf:"bytes,70,opt,name=contest,proto3" json:"contest,omitempty"`                                      // of a challenge
-	WithdrawnBy        []byte                 `protobuf:"bytes,71,opt,name=withdrawn_by,json=withdrawnBy,proto3" json:"withdrawn_by,omitempty"`           // the challenge that refuted its result; empty while it stands
-	RunMillis          int64                  `protobuf:"varint,72,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                // how long the command of the delivered result took, by its worker's clock
-	EarlyManifest      []byte                 `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
-	EarlyManifestBytes uint64                 `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
-	Tools              []string               `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                              // the own tools of the machines that got the delivered result, as in Pool
-	RowChecks          *RowChecks             `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`                     // set if the rows of a shift may be checked better or worse than its whole result
-	DifferingRows      []uint32               `protobuf:"varint,77,rep,packed,name=differing_rows,json=differingRows,proto3" json:"differing_rows,omitempty"` // the rows of a shift of which some runs have different digests; after the verdict
-	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"`          // kinds of machines with too few domains for staked work
-	Order              []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`                                             // the standing order under which a coordinator submitted it; empty if its requester signed it
-	Annex              []byte                 `protobuf:"bytes,110,opt,name=annex,proto3" json:"annex,omitempty"`                                             // SHA-256 of the annex beside manifest, or beside early_manifest while that is set; empty if there is none
-	AnnexBytes         uint64                 `protobuf:"varint,111,opt,name=annex_bytes,json=annexBytes,proto3" json:"annex_bytes,omitempty"`
-	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"`    // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
-	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                                 // if the terms declare one
-	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`               // after which a run is stopped
-	Waiting            *Waiting               `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                           // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
-	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                                // in a rate pool: what the builder earns for a core-second; after the award
-	ValidatorRate      int64                  `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`         // in a rate pool: what every other run earns for a core-second
-	FixedMillis        int64                  `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`               // in a rate pool: paid for each run beside its time
-	PaidCpuMillis      int64                  `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`       // in a rate pool: for how many thousandths of a core each run is paid
-	Terms              []byte                 `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                               // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
-	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                           // of an auction that is not one for the second price
-	BeganWallMillis    int64                  `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
-	Rows               uint32                 `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
-	Interrupted        bool                   `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
-	SandboxProfile     string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`       // as in Pool
-	Draw               *ValidatorDraw         `protobuf:"bytes,750,opt,name=draw,proto3" json:"draw,omitempty"`                                                 // after the verdict, if validators were drawn; since rules 12
-	Passes             uint32                 `protobuf:"varint,780,opt,name=passes,proto3" json:"passes,omitempty"`                                            // invited workers that declined to bid in the last auction
-	Ceiling            int64                  `protobuf:"varint,781,opt,name=ceiling,proto3" json:"ceiling,omitempty"`                                          // the most that the winner is paid, because few workers were free; 0 for none; after the verdict
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// A request may need several tries, each of which is a build. The requester names the earlier try, so a reader must
+	// check that its replaced_by leads back. Only GetBuild sets replaced_by, and not for a worker of the build.
+	Replaces           []byte         `protobuf:"bytes,1141,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	ReplacedBy         []byte         `protobuf:"bytes,1142,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	Requester          []byte         `protobuf:"bytes,2,opt,name=requester,proto3" json:"requester,omitempty"`
+	State              string         `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Verdict            string         `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"` // empty before there is one
+	Reason             string         `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`   // a sentence, for a person
+	Pool               string         `protobuf:"bytes,6,opt,name=pool,proto3" json:"pool,omitempty"`
+	House              bool           `protobuf:"varint,7,opt,name=house,proto3" json:"house,omitempty"` // amounts and auctioneer mean nothing
+	Platform           string         `protobuf:"bytes,8,opt,name=platform,proto3" json:"platform,omitempty"`
+	ActionDigest       []byte         `protobuf:"bytes,9,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"`
+	ActionBytes        uint64         `protobuf:"varint,10,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
+	SubmittedMillis    int64          `protobuf:"varint,11,opt,name=submitted_millis,json=submittedMillis,proto3" json:"submitted_millis,omitempty"` // farm times; 0 where not reached
+	OpenedMillis       int64          `protobuf:"varint,12,opt,name=opened_millis,json=openedMillis,proto3" json:"opened_millis,omitempty"`
+	AwardedMillis      int64          `protobuf:"varint,13,opt,name=awarded_millis,json=awardedMillis,proto3" json:"awarded_millis,omitempty"`
+	StartedMillis      int64          `protobuf:"varint,14,opt,name=started_millis,json=startedMillis,proto3" json:"started_millis,omitempty"`
+	CommittedMillis    int64          `protobuf:"varint,15,opt,name=committed_millis,json=committedMillis,proto3" json:"committed_millis,omitempty"`
+	VerdictMillis      int64          `protobuf:"varint,16,opt,name=verdict_millis,json=verdictMillis,proto3" json:"verdict_millis,omitempty"`
+	SettledMillis      int64          `protobuf:"varint,17,opt,name=settled_millis,json=settledMillis,proto3" json:"settled_millis,omitempty"`
+	DeadlineMillis     int64          `protobuf:"varint,18,opt,name=deadline_millis,json=deadlineMillis,proto3" json:"deadline_millis,omitempty"`
+	Auctioneer         string         `protobuf:"bytes,19,opt,name=auctioneer,proto3" json:"auctioneer,omitempty"` // name
+	Bids               uint32         `protobuf:"varint,20,opt,name=bids,proto3" json:"bids,omitempty"`
+	Reveals            uint32         `protobuf:"varint,21,opt,name=reveals,proto3" json:"reveals,omitempty"`
+	Eligible           uint32         `protobuf:"varint,22,opt,name=eligible,proto3" json:"eligible,omitempty"` // domains
+	Stake              int64          `protobuf:"varint,23,opt,name=stake,proto3" json:"stake,omitempty"`       // S, micro-credits
+	Winner             string         `protobuf:"bytes,24,opt,name=winner,proto3" json:"winner,omitempty"`      // name
+	WinnerId           []byte         `protobuf:"bytes,25,opt,name=winner_id,json=winnerId,proto3" json:"winner_id,omitempty"`
+	Price              int64          `protobuf:"varint,26,opt,name=price,proto3" json:"price,omitempty"` // the winner's bid
+	Reference          int64          `protobuf:"varint,27,opt,name=reference,proto3" json:"reference,omitempty"`
+	Payment            int64          `protobuf:"varint,28,opt,name=payment,proto3" json:"payment,omitempty"` // what the winner was paid; negative: what it paid
+	Attempts           []*Attempt     `protobuf:"bytes,29,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	Transfers          []*Transfer    `protobuf:"bytes,30,rep,name=transfers,proto3" json:"transfers,omitempty"`
+	Result             []byte         `protobuf:"bytes,31,opt,name=result,proto3" json:"result,omitempty"`     // the delivered result's digest; after the verdict
+	Manifest           []byte         `protobuf:"bytes,32,opt,name=manifest,proto3" json:"manifest,omitempty"` // SHA-256 of the delivered manifest
+	ManifestBytes      uint64         `protobuf:"varint,33,opt,name=manifest_bytes,json=manifestBytes,proto3" json:"manifest_bytes,omitempty"`
+	ExitCode           uint32         `protobuf:"varint,34,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
+	Status             string         `protobuf:"bytes,35,opt,name=status,proto3" json:"status,omitempty"`          // how the delivered result's command ended
+	Delivered          bool           `protobuf:"varint,36,opt,name=delivered,proto3" json:"delivered,omitempty"`   // outputs can be downloaded
+	Validators         uint32         `protobuf:"varint,37,opt,name=validators,proto3" json:"validators,omitempty"` // k asked for
+	SampledOut         bool           `protobuf:"varint,38,opt,name=sampled_out,json=sampledOut,proto3" json:"sampled_out,omitempty"`
+	Once               bool           `protobuf:"varint,340,opt,name=once,proto3" json:"once,omitempty"`         // after the verdict: the terms ask for no rebuild
+	Defaulted          []string       `protobuf:"bytes,39,rep,name=defaulted,proto3" json:"defaulted,omitempty"` // names of winners that defaulted
+	Slashed            []string       `protobuf:"bytes,40,rep,name=slashed,proto3" json:"slashed,omitempty"`     // names
+	Version            uint64         `protobuf:"varint,41,opt,name=version,proto3" json:"version,omitempty"`    // grows with every change
+	RequesterName      string         `protobuf:"bytes,42,opt,name=requester_name,json=requesterName,proto3" json:"requester_name,omitempty"`
+	MaximumPrice       int64          `protobuf:"varint,43,opt,name=maximum_price,json=maximumPrice,proto3" json:"maximum_price,omitempty"`
+	DomainKind         string         `protobuf:"bytes,44,opt,name=domain_kind,json=domainKind,proto3" json:"domain_kind,omitempty"` // "operator" or "machine"
+	RaftIndex          uint64         `protobuf:"varint,45,opt,name=raft_index,json=raftIndex,proto3" json:"raft_index,omitempty"`   // at which the view was taken
+	Signal             uint32         `protobuf:"varint,46,opt,name=signal,proto3" json:"signal,omitempty"`                          // that ended the delivered result's command, where one did
+	Opened             []*Bid         `protobuf:"bytes,47,rep,name=opened,proto3" json:"opened,omitempty"`                           // after the award
+	Lane               string         `protobuf:"bytes,48,opt,name=lane,proto3" json:"lane,omitempty"`
+	Priority           int64          `protobuf:"varint,49,opt,name=priority,proto3" json:"priority,omitempty"`                                   // the extra that was offered for a place in the queue
+	PriorityCharge     int64          `protobuf:"varint,50,opt,name=priority_charge,json=priorityCharge,proto3" json:"priority_charge,omitempty"` // what it cost, if the build was awarded
+	Epoch              uint64         `protobuf:"varint,51,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // of a batch pool, 0 before it is allotted
+	Priced             bool           `protobuf:"varint,52,opt,name=priced,proto3" json:"priced,omitempty"`                                       // the epoch has been cleared
+	Share              int64          `protobuf:"varint,53,opt,name=share,proto3" json:"share,omitempty"`                                         // what the clearing pays for it; metered: a core-second
+	Seal               uint64         `protobuf:"varint,54,opt,name=seal,proto3" json:"seal,omitempty"`                                           // whose signature its draws follow from
+	Slot               uint64         `protobuf:"varint,55,opt,name=slot,proto3" json:"slot,omitempty"`                                           // of a lottery
+	Vary               []string       `protobuf:"bytes,56,rep,name=vary,proto3" json:"vary,omitempty"`                                            // dimensions that validators vary
+	Dependences        []*Dependence  `protobuf:"bytes,57,rep,name=dependences,proto3" json:"dependences,omitempty"`                              // what the result was found to depend on; after the verdict
+	Expected           []*Expected    `protobuf:"bytes,58,rep,name=expected,proto3" json:"expected,omitempty"`                                    // digests that somebody else published for outputs
+	Contest            *Contest       `protobuf:"bytes,70,opt,name=contest,proto3" json:"contest,omitempty"`                                      // of a challenge
+	WithdrawnBy        []byte         `protobuf:"bytes,71,opt,name=withdrawn_by,json=withdrawnBy,proto3" json:"withdrawn_by,omitempty"`           // the challenge that refuted its result; empty while it stands
+	RunMillis          int64          `protobuf:"varint,72,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                // how long the command of the delivered result took, by its worker's clock
+	EarlyManifest      []byte         `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
+	EarlyManifestBytes uint64         `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
+	Tools              []string       `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                              // the own tools of the machines that got the delivered result, as in Pool
+	RowChecks          *RowChecks     `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`                     // set if the rows of a shift may be checked better or worse than its whole result
+	DifferingRows      []uint32       `protobuf:"varint,77,rep,packed,name=differing_rows,json=differingRows,proto3" json:"differing_rows,omitempty"` // the rows of a shift of which some runs have different digests; after the verdict
+	KindsLeftOut       []string       `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"`          // kinds of machines with too few domains for staked work
+	Order              []byte         `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`                                             // the standing order under which a coordinator submitted it; empty if its requester signed it
+	Annex              []byte         `protobuf:"bytes,110,opt,name=annex,proto3" json:"annex,omitempty"`                                             // SHA-256 of the annex beside manifest, or beside early_manifest while that is set; empty if there is none
+	AnnexBytes         uint64         `protobuf:"varint,111,opt,name=annex_bytes,json=annexBytes,proto3" json:"annex_bytes,omitempty"`
+	StreamsCompared    []byte         `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"`    // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
+	Size               *Size          `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                                 // if the terms declare one
+	LimitMillis        int64          `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`               // after which a run is stopped
+	Waiting            *Waiting       `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                           // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
+	Rate               int64          `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                                // in a rate pool: what the builder earns for a core-second; after the award
+	ValidatorRate      int64          `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`         // in a rate pool: what every other run earns for a core-second
+	FixedMillis        int64          `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`               // in a rate pool: paid for each run beside its time
+	PaidCpuMillis      int64          `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`       // in a rate pool: for how many thousandths of a core each run is paid
+	Terms              []byte         `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                               // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
+	Scoring            *Scoring       `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                           // of an auction that is not one for the second price
+	BeganWallMillis    int64          `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
+	Rows               uint32         `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
+	Interrupted        bool           `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
+	SandboxProfile     string         `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`       // as in Pool
+	Draw               *ValidatorDraw `protobuf:"bytes,750,opt,name=draw,proto3" json:"draw,omitempty"`                                                 // after the verdict, if validators were drawn; since rules 12
+	Passes             uint32         `protobuf:"varint,780,opt,name=passes,proto3" json:"passes,omitempty"`                                            // invited workers that declined to bid in the last auction
+	Ceiling            int64          `protobuf:"varint,781,opt,name=ceiling,proto3" json:"ceiling,omitempty"`                                          // the most that the winner is paid, because few workers were free; 0 for none; after the verdict
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1799,6 +1803,20 @@ func (*Build) Descriptor() ([]byte, []int) {
 func (x *Build) GetId() []byte {
 	if x != nil {
 		return x.Id
+	}
+	return nil
+}
+
+func (x *Build) GetReplaces() []byte {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
+}
+
+func (x *Build) GetReplacedBy() []byte {
+	if x != nil {
+		return x.ReplacedBy
 	}
 	return nil
 }
@@ -8964,9 +8982,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\x9f\x16\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xde\x16\n" +
 	"\x05Build\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1b\n" +
+	"\breplaces\x18\xf5\b \x01(\fR\breplaces\x12 \n" +
+	"\vreplaced_by\x18\xf6\b \x01(\fR\n" +
+	"replacedBy\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x18\n" +
 	"\averdict\x18\x04 \x01(\tR\averdict\x12\x16\n" +

@@ -43,6 +43,9 @@ A worker that has won the build is paid as if it had finished now, and you also
 pay the validators' fees. Once the worker has finished, the build is checked and
 cannot be cancelled. gavel then says when the check will end.
 
+The id of any try cancels the newest one. If another request with --cache has
+joined the build, the build goes on for it, until you cancel a second time.
+
 If you submitted the build with --key, give the same --key here. The admin's
 key cancels anybody's build by its id. --all cancels only the builds of your own
 account, also those of other terminals and CI jobs that use this account.
@@ -65,7 +68,7 @@ worker has finished is no error.`,
 			return nil
 		},
 	}, connect.Requester, "print what status --json prints, for each cancelled build", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
-		c := canceller{farm: f, term: call.Term, asJSON: call.JSON}
+		c := canceller{farm: f, term: call.Term, asJSON: call.JSON, everyRequest: all}
 		switch {
 		case all:
 			return c.cancelAll(ctx)
@@ -81,9 +84,10 @@ worker has finished is no error.`,
 
 // canceller cancels builds, and prints each build that it has cancelled.
 type canceller struct {
-	farm   *client.Farm
-	term   *cli.Terminal
-	asJSON bool
+	farm         *client.Farm
+	term         *cli.Terminal
+	asJSON       bool
+	everyRequest bool // also cancel the other requests that wait for a build
 }
 
 // cancelAll cancels the account's unfinished builds. It begins with the newest, so that a freed worker does not start a build
@@ -181,10 +185,19 @@ func (c canceller) cancelUnlessFinished(ctx context.Context, digits string) erro
 }
 
 func (c canceller) cancel(ctx context.Context, id [32]byte) error {
-	if _, err := c.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-		return cli.NotDone("the build was not cancelled", explainUncancelled(ctx, c.farm.Farm(), id, err))
+	done, err := c.farm.Cancel(ctx, id)
+	for err == nil && done.Shared && c.everyRequest {
+		done, err = c.farm.Cancel(ctx, done.Build)
 	}
-	c.term.Say("cancelled %x", id)
+	id = done.Build
+	switch {
+	case err != nil:
+		return cli.NotDone("the build was not cancelled", explainUncancelled(ctx, c.farm.Farm(), id, err))
+	case done.Shared:
+		c.term.Say("cancelled one request, but build %x goes on: another request of your account waits for it. If that one's client is gone, cancel the build again", id)
+	default:
+		c.term.Say("cancelled %x", id)
+	}
 	if !c.asJSON {
 		return nil
 	}

@@ -117,7 +117,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 			return nil, notSubmitted(err)
 		}
 		f.announce(ctx, term, farm, placed)
-		return nil, printDetached(ctx, farm, term, f.JSON, placed.ID)
+		return nil, printDetached(ctx, farm, term, f.JSON, placed)
 	}
 	var first [32]byte // the id of the build that the saved receipt is for
 	var w *follower    // nil unless a build is under way
@@ -218,10 +218,10 @@ func Undecided(ctx context.Context, f *client.Farm, text string, err error) erro
 	return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("following build %s: %w. %s", text, refusal.Plain(err), next)}
 }
 
-func printDetached(ctx context.Context, f *client.Farm, term *cli.Terminal, asJSON bool, id [32]byte) error {
-	report, err := f.Report(ctx, id)
+func printDetached(ctx context.Context, f *client.Farm, term *cli.Terminal, asJSON bool, placed *client.Placed) error {
+	report, err := placed.Report(ctx, f)
 	if err != nil {
-		return Undecided(ctx, f, hex.EncodeToString(id[:]), err)
+		return Undecided(ctx, f, hex.EncodeToString(placed.ID[:]), err)
 	}
 	if asJSON {
 		return reportPrinter{report}.print(term, true)

@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/base/shortid"
 )
 
 // Argument is the name that usage errors give to the argument of a command that takes one build.
@@ -30,13 +31,20 @@ func OnBuild(ctx context.Context, call *Call, do func(f *client.Farm, id [32]byt
 	return f.OnBuild(ctx, id, do)
 }
 
-// FindBuild returns the build that an argument names.
+// FindBuild returns the newest try of the request that an argument names.
 func FindBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) ([32]byte, error) {
 	found, err := OneBuild(ctx, f, name)
-	if err != nil || found.Job == "" {
+	if err == nil && found.Job != "" {
+		err = AnnounceBuild(ctx, f, term, found)
+	}
+	if err != nil {
 		return found.Build, err
 	}
-	return found.Build, AnnounceBuild(ctx, f, term, found)
+	last, _ := f.LastTry(ctx, found.Build) // the command itself meets the error, and has its own words for it
+	if last != found.Build {
+		term.Say("build %s was submitted again, and its newest try is %s", client.ShortID(found.ID()), shortid.Of(last))
+	}
+	return last, nil
 }
 
 // ErrNotOnFarm reports that the farm does not have a job's last build. That can happen because a run records a build

@@ -106,6 +106,8 @@ func stepNamed(ctx context.Context, farm *client.Farm, name string) (s lineage.S
 	if err != nil || inShift && (s.Row < 0 || s.Row >= build.MaxRows) || strings.Trim(strings.ToLower(id), "0123456789abcdef") != "" {
 		return s, cli.Usage("%q is neither a file nor a build step such as BUILD or BUILD/ROW", name)
 	}
-	s.Build, err = farm.Build(ctx, id)
+	if s.Build, err = farm.Build(ctx, id); err == nil {
+		s.Build, _ = farm.LastTry(ctx, s.Build) // the farm may have the step although it no longer has the build's record
+	}
 	return s, err
 }

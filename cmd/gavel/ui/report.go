@@ -129,15 +129,12 @@ func Cost(reports ...*client.Report) string {
 	priced, open := false, false
 	for _, r := range reports {
 		priced = priced || r.Price != nil
-		if r.Reused || r.Price == nil {
-			continue
-		}
-		for _, paid := range append([]*client.Report{r}, r.Replaces...) {
-			if paid.Overview.Cost == nil {
-				open = true
-			} else {
-				sum += escrow.Credits(*paid.Overview.Cost)
-			}
+		switch {
+		case r.Price == nil:
+		case r.Overview.Cost == nil:
+			open = true
+		default:
+			sum += escrow.Credits(*r.Overview.Cost)
 		}
 	}
 	switch {

@@ -1,0 +1,58 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/wire"
+)
+
+// A request is paid once, however often its client is started. A repeated request joins the build that is under way
+// (RuleJoins), and a build that has to be tried again gets only one successor (RuleTries).
+// docs/spec/PROTOCOL.md, 7.1, has the reasons.
+
+// maxJoined limits the requests that can join one build, because each may leave a record in it.
+const maxJoined = 1024
+
+// TryKey returns the key under which the farm finds the next try of a build. `earlier` is that build, and t has the terms
+// of either try. Only the same account can try a build again, and only with the same action.
+func TryKey(requester, earlier ID, t *Terms) ID {
+	return wire.NewHasher("next-try").Fixed(requester).Fixed(earlier).Fixed(t.ActionDigest).Sum()
+}
+
+// Joinable reports whether other requests may wait for the build. The front end for Bazel joins its own actions.
+func (b *Build) Joinable() bool {
+	return b.Rules.Has(RuleJoins) && b.Contest == nil && b.Order == (ID{}) && !b.Terms.Provisional
+}
+
+// CanServe reports whether a submission with terms t may join b, which is under way and has the same CacheKey. The build
+// must be checked at least as well as t demands, as in Answers.
+func (b *Build) CanServe(t *Terms, pool *Pool) bool {
+	own := &b.Terms
+	checked := own.Validators >= t.Validators && own.SamplePPM >= t.SamplePPM && own.ValueAtRisk >= t.ValueAtRisk && t.Vary&^own.Vary == 0 &&
+		(len(own.Warm) == 0 || len(t.Warm) > 0)
+	same := slices.Equal(own.Expect, t.Expect) && own.LogKey == t.LogKey && (t.Kind == "" || t.Kind == own.Kind)
+	// A requester who offers more for a build that finds no builder must not be left waiting for it. A rate pool derives
+	// the maximum price from the declared time.
+	offersEnough := b.Builder() != nil || own.Priority >= t.Priority && (own.Reserve >= t.Reserve || pool.Lane == LaneRate)
+	mayPass := b.Verdict == 0 || b.Verdict.Assured() == assurance.Reproduced
+	return checked && same && offersEnough && mayPass && b.Joined < maxJoined
+}
+
+// Waiting returns how many requests wait for the build.
+func (b *Build) Waiting() uint32 { return 1 + b.Joined - uint32(len(b.Left)) }
+
+// Leave takes the requester's cancellation in place of Cancel if another request waits for the build too, and then
+// returns true. A cancellation that is sent twice counts once.
+func (b *Build) Leave(requester ID, request [16]byte) bool {
+	switch {
+	case requester != b.Requester || b.Verdict != 0:
+		return false
+	case slices.Contains(b.Left, request):
+		return true
+	case b.Waiting() == 1:
+		return false
+	}
+	b.Left = append(b.Left, request)
+	return true
+}

@@ -1,0 +1,73 @@
+package raftfsm
+
+import "gavel/raftfsm/build"
+
+// joinable returns the oldest build under way that a submission may join, or nil.
+func (s *State) joinable(requester ID, t *build.Terms) *build.Build {
+	if !t.Cached || t.Provisional || t.Replaces != (ID{}) {
+		return nil
+	}
+	pool, out := s.poolFor(requester, t.Pool, false)
+	if out.Code != build.Done {
+		return nil
+	}
+	profile, _ := s.Profile(pool.Name)
+	for _, b := range s.builds.joinable[build.CacheKey(requester, t)] {
+		if b.Profile == profile && b.CanServe(t, pool) {
+			return b
+		}
+	}
+	return nil
+}
+
+// indexForJoins lists a build among those that a submission may join, until it has settled.
+func (bs *builds) indexForJoins(b *build.Build) {
+	if !b.Joinable() {
+		return
+	}
+	key := build.CacheKey(b.Requester, &b.Terms)
+	if bs.joinable[key] = setListed(bs.joinable[key], b, b.State != build.Settled); len(bs.joinable[key]) == 0 {
+		delete(bs.joinable, key)
+	}
+}
+
+// indexTry notes that b is the next try of an earlier build, if it is one.
+func (bs *builds) indexTry(b *build.Build) {
+	if b.Terms.Replaces != (ID{}) {
+		bs.nextTries[build.TryKey(b.Requester, b.Terms.Replaces, &b.Terms)] = b.ID
+	}
+}
+
+func (bs *builds) forgetTry(b *build.Build) {
+	if b.Terms.Replaces != (ID{}) {
+		delete(bs.nextTries, build.TryKey(b.Requester, b.Terms.Replaces, &b.Terms))
+	}
+}
+
+// NextTry returns the build that has the key build.TryKey, if the farm state still has that build.
+func (s *State) NextTry(key ID) (ID, bool) {
+	id, ok := s.builds.nextTries[key]
+	return id, ok
+}
+
+// checkTry refuses terms that try a build again which is still under way. The farm state may have dropped the earlier
+// build, so an unknown id is no error.
+func (s *State) checkTry(t *build.Terms) build.Outcome {
+	if earlier, ok := s.Build(t.Replaces); ok && earlier.Verdict == 0 {
+		return build.Refuse(build.CodeWrongState, "the build that this one replaces is still %v", earlier.State)
+	}
+	return build.Outcome{}
+}
+
+// inheritWaiting passes the requests that waited for an earlier try on to the next one.
+func (s *State) inheritWaiting(b *build.Build) {
+	if earlier, ok := s.Build(b.Terms.Replaces); ok && earlier.Requester == b.Requester {
+		b.Joined = earlier.Waiting() - 1
+	}
+}
+
+// refuseTry returns the refusal of terms that name an earlier try where that is not possible. Older releases cannot decode
+// such terms, so this check comes before all others, and gives their code.
+func refuseTry() build.Outcome {
+	return build.Refuse(build.CodeMalformed, "only an account itself can try a build again, and only under rules %d or newer", build.RuleTries.Since())
+}
