@@ -12,6 +12,7 @@
 //
 //	submit   submit.go                a build is accepted, or an earlier result answers it
 //	         submit_cache.go          the results that later builds can reuse
+//	         submit_join.go           the builds that a request can join, and each build's next try
 //	         submit_queue.go          the order in which builds wait
 //	         submit_turns.go          accounts take turns in a private pool
 //	         submit_standingorder.go  a coordinator submits for an account

@@ -40,6 +40,7 @@
 //	          price_sellers.go            what each seller will bid for a build of another size
 //	run       run.go                      Run and Finish: whether a build is tried again
 //	          run_resubmit.go             a refused submission is repeated; the terms of a replacement build
+//	          run_tries.go                the tries of one request, its cost, and its cancellation
 //	          run_resume.go               whether a later process may reuse an earlier build
 //	          run_wait.go                 waiting for a result, and verifying an output file
 //	          run_waitreasons.go          why a build makes no progress

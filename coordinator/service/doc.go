@@ -40,6 +40,7 @@
 //	           build_waitreasons.go        why a build waits
 //	           build_giveupreasons.go      why a worker gave up, and who may read that
 //	           build_bill.go               the sizes and times from which a bill is computed
+//	           build_tries.go              the build that has replaced another
 //	           build_scoring.go            the scores of an auction
 //	           build_unsettled.go          the unsettled builds, by state
 //	           build_samecommand.go        an account's earlier builds of one command

@@ -13,6 +13,7 @@
 //	  submit_terms.go           the terms that a requester signs
 //	  submit_size.go            the declared size of a build
 //	  submit_cache.go           when an earlier result answers a submission
+//	  submit_join.go            when a submission joins a build under way; the tries of one request
 //	  submit_shortage.go        a build waits for workers that may come
 //	  submit_forecast.go        predicts whether a build could begin if it were submitted now
 //	  submit_standingorder.go   a coordinator submits for an account
@@ -60,6 +61,7 @@
 //	  settle.go                 THE RELEASE OF ESCROW
 //	  settle_rareprices.go      the builder's price in less usual cases
 //	  settle_fees.go            fees and supplements
+//	  settle_spotrate.go        what a spot pool pays validators for their time
 //	  settle_fines.go           slashes and fines
 //	  settle_cancel.go          a build is cancelled, or its coordinators are lost
 //	  settle_ledger.go          transfers and holds in the ledger

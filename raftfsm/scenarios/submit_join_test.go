@@ -51,7 +51,8 @@ func TestARequestJoinsOnlyWhatTheCacheWouldShare(t *testing.T) {
 		f := spotAlone(t, build.NewestRules)
 		terms := f.cachedTerms()
 		id := f.submit(0, terms)
-		if change(&terms); f.submit(0, terms) == id {
+		change(&terms)
+		if f.submit(0, terms) == id {
 			t.Errorf("a request with %s joins", name)
 		}
 	}
@@ -90,9 +91,11 @@ func TestCancellingOneRequestLeavesTheBuildToTheOther(t *testing.T) {
 	if f.must(f.cancelCommand(id)) != id || f.build(id).Verdict != build.Cancelled {
 		t.Errorf("the second cancellation has left the build %v", f.build(id).State)
 	}
-	if next := f.submit(0, terms); next == id {
-		t.Error("a request joins a cancelled build")
-	} else if f.submit(0, terms); f.must(f.command(f.admin, build.TypeCancel, &build.Cancel{Build: next})) != next {
+	next := f.submit(0, terms)
+	if next == id || f.submit(0, terms) != next {
+		t.Error("a request joins the cancelled build, or not the new one")
+	}
+	if f.must(f.command(f.admin, build.TypeCancel, &build.Cancel{Build: next})) != next {
 		t.Error("the admin cannot end a build for which two requests wait")
 	}
 }
