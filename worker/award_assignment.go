@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/retry"
@@ -299,8 +300,8 @@ func (w *executor) executeWithRetries(ctx context.Context, j *Job) (*Product, er
 				return nil, fmt.Errorf("%w: %w", errUnfit, why)
 			}
 		}
-		if cas.StoreFailed(err) {
-			n, wait = n-1, retryFirst // a store failure is not this machine's fault, so the try does not count
+		if cas.StoreFailed(err) || errors.Is(err, api.ErrNoCluster) {
+			n, wait = n-1, retryFirst // an outage of the farm or its store is not this machine's fault, so the try does not count
 		}
 		if n == runTries {
 			return nil, fmt.Errorf("%w: all %d tries failed: %w", errUnfit, n, err)

@@ -25,7 +25,7 @@ const (
 	maxReconnect = 15 * time.Second
 	// maxPause is the longest that one pause waits for half of the operators.
 	maxPause = 5 * time.Minute
-	// Such waits may add up to maxWaited. A wait no longer counts after repayFactor times its length, which allows ten
+	// Such waits draw on a budget of maxWaited. A wait is repaid in repayFactor times its length, which allows ten
 	// minutes an hour. Without this limit a coalition could stop the farm again with each assignment that it wins.
 	maxWaited   = 10 * time.Minute
 	repayFactor = 6
@@ -44,8 +44,8 @@ type Outage struct {
 	silence struct{ from, to time.Time }
 	scanned time.Time
 	spent   map[duty]bool // the duties that have had their pause
-	repaid  time.Time     // when the earlier waits no longer count
-	pause   *pause        // nil while farm time runs
+	waits   waitBudget
+	pause   *pause // nil while farm time runs
 }
 
 // pause is one stop of farm time.
@@ -56,6 +56,22 @@ type pause struct {
 	operators map[build.ID]string // of the workers that were asked
 	halfHeard bool                // half of the operators have answered
 }
+
+// waitBudget limits how long all pauses together wait for half of the operators.
+type waitBudget struct {
+	repaid time.Time // when the earlier waits no longer count
+}
+
+// next returns how long a pause that begins now may wait.
+func (b *waitBudget) next() time.Duration {
+	if now := time.Now(); b.repaid.Before(now) {
+		b.repaid = now
+	}
+	return min(maxPause, maxWaited-time.Until(b.repaid)/repayFactor)
+}
+
+// charge records how long the last pause has waited.
+func (b *waitBudget) charge(waited time.Duration) { b.repaid = b.repaid.Add(waited * repayFactor) }
 
 // NewOutage returns an Outage that has heard no worker.
 func NewOutage(log *slog.Logger) *Outage {
@@ -133,11 +149,7 @@ func (o *Outage) begin(s *raftfsm.State, soon int64) {
 	if all == 0 || (2*heard >= all || heard >= enoughHeard) && o.silenceBefore(p) == 0 {
 		return
 	}
-	if o.repaid.Before(now) {
-		o.repaid = now
-	}
-	allowed := maxWaited - o.repaid.Sub(now)/repayFactor
-	p.ends = now.Add(min(maxPause, allowed))
+	p.ends = now.Add(o.waits.next())
 	o.pause = p
 	o.log.Info("farm time stands still while the workers are asked", "silent", s.Name(near[0].worker), "operators", all, "heard", heard)
 	ids := wire.SortedKeys(p.operators, wire.Compare32)
@@ -153,7 +165,7 @@ func (o *Outage) isOver(s *raftfsm.State) bool {
 	p, now := o.pause, time.Now()
 	if heard, all := o.countHeard(p, p.began); !p.halfHeard && now.Before(p.ends) && 2*heard >= all {
 		waited := now.Sub(p.began)
-		o.repaid = o.repaid.Add(waited * repayFactor)
+		o.waits.charge(waited)
 		p.halfHeard = true
 		p.ends = now.Add(min(maxReconnect, max(waited, o.silenceBefore(p))*3/2))
 	}
@@ -180,7 +192,7 @@ func (o *Outage) allDone(s *raftfsm.State, p *pause) bool {
 func (o *Outage) end(s *raftfsm.State) {
 	p := o.pause
 	if !p.halfHeard {
-		o.repaid = o.repaid.Add(p.ends.Sub(p.began) * repayFactor)
+		o.waits.charge(p.ends.Sub(p.began))
 	}
 	spent := map[duty]bool{} // a new map, so that finished duties are dropped
 	for d := range finedDuties(s) {

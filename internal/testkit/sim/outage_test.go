@@ -79,11 +79,28 @@ func TestAnOutageFinesNobodyAndOneSilentWorkerIsFined(t *testing.T) {
 			return to - from, then - before, after - before
 		}
 
-		for _, lasts := range []time.Duration{4 * time.Second, 20 * time.Second, 4 * time.Minute} {
+		for _, lasts := range []time.Duration{4 * time.Second, 20 * time.Second, time.Minute} {
 			name := fmt.Sprint("the workers are cut off for ", lasts)
 			if _, _, lost := during(name, lasts, func() []string { return workers }); lost > 0 {
 				t.Errorf("%s: %d assignments are lost", name, lost)
 			}
+		}
+		// A worker that cannot fetch its inputs must not give up before the farm does.
+		large := job{Name: "large", Takes: time.Second, Input: string(mix(nil, 3<<20))}
+		r.learn(large)
+		for _, w := range workers {
+			for _, c := range coordinators {
+				s.farm.net.set(link{c, w}, weather{speed: 100_000})
+			}
+		}
+		under := a.begin(large)
+		time.Sleep(10 * time.Second)
+		s.cutOff(workers...)
+		time.Sleep(4 * time.Minute)
+		s.farm.net.heal()
+		answered(t, "cut off during a download", under)
+		if _, lost := s.lapses(); lost > 0 {
+			t.Errorf("the workers are cut off during a download: %d assignments are lost", lost)
 		}
 		if _, _, lost := during("all are cut off", 20*time.Second, func() []string { return slices.Concat(workers, coordinators) }); lost > 0 {
 			t.Errorf("the coordinators are also cut off from each other: %d assignments are lost", lost)
