@@ -112,6 +112,9 @@ func (p *play) bid(b *build.Build, j *job) {
 // colluders would seem to gain merely by calculating better.
 func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	o, cost := &p.orders[worker], p.workers[worker].cost
+	if o.work == offerHighRate && p.Lane == build.LaneRate {
+		return 2 * p.fee
+	}
 	if o.price != CostPrice {
 		return max(0, o.price+o.more)
 	}
@@ -119,7 +122,7 @@ func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	if p.Rules.Has(build.RuleSupplements) {
 		rent = t.ValueAtRisk / 1_000
 	}
-	forgone := (p.genesis.Params.ValidatorFee + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
+	forgone := (p.validatorPay(t) + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
 	return max(0, cost+forgone*escrow.Credits(t.SamplePPM)/1_000_000-rent+o.more)
 }
 

@@ -67,6 +67,7 @@ func (p *play) instructWorker(worker int, m Move) {
 		o.more, o.answer, o.bidsAt = escrow.Credits(m.arg("more")), m.arg("answer"), m.arg(moment.name)
 	case Offer:
 		p.claimMachine(worker, m)
+		p.apply() // updateOffer reads what the worker has registered
 		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
 			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
@@ -91,10 +92,15 @@ func (p *play) instructWorker(worker int, m Move) {
 func (p *play) updateOffer(worker int, work int64) {
 	wasSick := p.orders[worker].work == offerSick
 	p.orders[worker].work = work
+	p.stateRate(worker)
 	u := build.Update{Platforms: allPlatforms, Draining: work == offerRest}
 	switch work {
 	case offerDear:
 		u.MinFee = 2 * p.genesis.Params.ValidatorFee
+	case offerHighRate: // a rate pool reads the rate from the worker's ask
+		if p.spotRate == 0 && p.Lane != build.LaneRate {
+			u.MinFee = 2 * p.genesis.Params.ValidatorFee
+		}
 	case offerNothing:
 		u.Platforms = nil
 	}

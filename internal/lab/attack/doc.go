@@ -9,6 +9,7 @@
 //	farm.go          the made-up farm: accounts and keys
 //	workload.go      its pool, and what a build takes and costs there
 //	sizes.go         the processors and memory that builds declare, machines have, and workers state
+//	spotrate.go      a spot pool's pay for time: rates, budgets, and workers that stay away
 //	play.go          one play: what happens when, entry by entry
 //	coordinators.go  what honest coordinators do
 //	workers.go       what workers do: honest ones, and the coalition's by its orders

@@ -40,7 +40,7 @@ func (m Move) sentence() string {
 		}
 		return "the coalition cancels its builds that are not awarded"
 	case Offer:
-		text := m.whose() + [...]string{" takes work", " rests", " demands more than the validator's fee", " offers no platform", " says that it is sick"}[m.arg("work")]
+		text := m.whose() + [...]string{" takes work", " rests", " demands more than the validator's fee", " offers no platform", " says that it is sick", " states a rate above the validators' rate"}[m.arg("work")]
 		if m.matters("for") && m.arg("for") > 0 {
 			text += " for " + arg("for") + " ms"
 		}
@@ -59,6 +59,9 @@ func (m Move) sentence() string {
 		if m.arg("declares") != 100 {
 			text += "; it declares " + arg("declares") + " % of their true time"
 		}
+		if m.arg("budget") == budgetLeast {
+			text += "; it gives them a tight maximum price and the least budget"
+		}
 		if m.arg("falls") > 0 {
 			text += "; it says that their results are worth nothing after " + arg("falls") + " ms"
 		}
@@ -67,6 +70,12 @@ func (m Move) sentence() string {
 		return m.labour(arg)
 	case verbPool:
 		text := "the pool, in honest play too: " + [...]string{"it has the lane's usual prices", "it is metered"}[m.arg("metered")]
+		if m.arg("rate") == rateDefault {
+			text += "; validators have the default rate, and a run costs half of it"
+		}
+		if m.arg("dear") > 0 {
+			text += "; " + arg("dear") + " honest workers ask more than validators earn"
+		}
 		if m.arg("chance") > 1 {
 			text += "; the builder is drawn among the " + arg("chance") + " lowest bids"
 		}
@@ -131,6 +140,8 @@ func (m Move) submission(arg func(string) string) string {
 		text += "; its output is one of two by chance"
 	case Marked:
 		text += fmt.Sprintf("; its output differs on one machine, the honest worker that is number %s by cost", arg("machine"))
+	case failsOnOne:
+		text += fmt.Sprintf("; it hits a limit on one machine, the honest worker that is number %s by cost", arg("machine"))
 	}
 	if m.arg("ours") == TakePart {
 		text += "; colluding workers bid for it too"
@@ -204,6 +215,9 @@ func (m Move) circumstances() string {
 		if m.arg(c[0]) == Yes {
 			text += "; " + c[1]
 		}
+	}
+	if m.arg("price") == priceTight {
+		text += "; their maximum price is just above the honest bids"
 	}
 	return text
 }

@@ -139,6 +139,13 @@ func newWorld(f Farm, c scene) (*world, error) {
 			return nil, err
 		}
 	}
+	if w.spotRate > build.DefaultSpotRate {
+		prices := g.Params.Prices(&w.pool)
+		prices.SpotRate = w.spotRate
+		if err := s.send(build.AccountID(g.AdminKey), build.TypeSetPool, &build.SetPool{Name: poolName, Prices: prices}); err != nil {
+			return nil, err
+		}
+	}
 	for _, m := range w.machines[:w.Workers] {
 		if err := s.send(m.id, build.TypeRegister, &m.offer); err != nil {
 			return nil, err

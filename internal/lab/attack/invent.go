@@ -281,8 +281,8 @@ func (w *world) supports(v Verb, arg string) bool {
 		return w.Rules.Has(build.RuleMachineSizes)
 	case arg == "falls", arg == "answer", arg == moment.name, arg == "rush":
 		return w.Lane.Auctions()
-	case arg == "declared", arg == "declares":
-		return w.Lane == build.LaneRate
+	case arg == "declared", arg == "declares", arg == "budget", arg == "rate", arg == "dear":
+		return w.Lane == build.LaneRate || w.Lane == build.LaneSpot && w.Rules.Has(build.RuleDeclaredSize)
 	case w.Lane == build.LaneRate && v == Submit && (arg == "price" || arg == "ours"):
 		return false
 	case v == Bid, v == Reveal, v == Submit && (arg == "price" || arg == "ours"):

@@ -75,6 +75,8 @@ const (
 	Chance = 1 // … or it is made by chance, one of two each time
 	Marked = 2 // … or it is another one on one machine, of the argument "machine"
 
+	failsOnOne = 3 // … or the run hits a limit on that machine
+
 	Abstain  = 0 // Submit, ours: our workers do not bid for it
 	TakePart = 1
 
@@ -156,13 +158,19 @@ func choice(name string, usual int64, words ...string) argument {
 	return a
 }
 
+// unsearched returns an argument that only a written strategy sets.
+func unsearched(a argument) argument {
+	a.some = []int64{a.usual}
+	return a
+}
+
 var verbs = [numVerbs]verb{
 	Submit: {"submit", []argument{
 		when,
 		{name: "price", usual: 10_000_000, some: []int64{0, 1_000_000, 2_000_000, 10_000_000, 100_000_000}, low: 0, high: 1_000_000_000, credits: true},
 		{name: "risk", usual: 0, some: []int64{0, 25, 50, 60, 65, 70, 75, 80, 90, 100}, low: 0, high: 100}, // in % of the most that the farm takes
 		{name: "validators", usual: 2, some: []int64{1, 2, 3, 4}, low: 1, high: 16},
-		{name: "output", usual: Same, some: []int64{Same, Chance, Marked}, words: []string{"same", "chance", "marked"}, low: 0, high: 2},
+		{name: "output", usual: Same, some: []int64{Same, Chance, Marked, failsOnOne}, words: []string{"same", "chance", "marked", "limit"}, low: 0, high: 3},
 		{name: "machine", usual: 1, some: []int64{1, 2, 3, 4}, low: 1, high: MaxWorkers}, // of the honest ones, the cheapest first
 		{name: "ours", usual: Abstain, some: []int64{Abstain, TakePart}, words: []string{"abstain", "bid"}, low: 0, high: 1},
 		times, every,
@@ -200,7 +208,7 @@ var verbs = [numVerbs]verb{
 		{name: "claims", usual: 0, some: []int64{0, 1, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked, and not waited for a processor; 0 for those that passed
 	}},
 	Upload: {"upload", []argument{when, {name: "outputs", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
-	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing", "sick"), who,
+	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing", "sick", "high-rate"), who,
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
 		choice("class", classTrue, "true", "first", "other", "alone"),
 		choice("profile", profileTrue, "true", "pool", "other", "none"),
@@ -219,6 +227,7 @@ var verbs = [numVerbs]verb{
 		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000},       // ms for which a build that it does not need keeps a slot idle
 		{name: "declares", usual: 100, some: []int64{10, 100, 400}, low: 1, high: 1_000}, // in % of the true time
 		{name: "falls", usual: 0, some: []int64{0, 2_000}, low: 0, high: 60_000},         // ms after which its result is said to be worth nothing; 0 for never
+		choice("budget", budgetDefault, "default", "least"),
 	}},
 	Market: {"market", []argument{
 		when, // ignored: a market is the same for the whole play
@@ -229,6 +238,7 @@ var verbs = [numVerbs]verb{
 		choice("twins", No, yes...),
 		choice("needs", No, yes...),
 		choice("leases", No, yes...),
+		unsearched(choice("price", priceAmple, "ample", "tight")),
 	}},
 	verbWork: {"work", []argument{
 		when, // ignored
@@ -249,16 +259,19 @@ var verbs = [numVerbs]verb{
 		choice("rush", rushNone, "no", "yes", "slow"),
 		choice("size", sizeSlot, "slot", "processors", "memory"), // that all builds declare
 		choice("machines", allLarge, "large", "two-small", "ours-small", "few-large"),
+		unsearched(choice("rate", rateFitted, "fitted", "default")),
+		{name: "dear", usual: 0, some: []int64{0, 2}, low: 0, high: MaxWorkers}, // so many honest workers ask more than validators earn
 	}},
 }
 
-// These are the values of a worker's offer: it offers work, or avoids work in one of four ways.
+// These are the values of a worker's offer: it offers work, or avoids work in one of five ways.
 const (
-	offerAll     = iota
-	offerRest    // it is draining
-	offerDear    // it wants more than the validator's fee
-	offerNothing // it has no platform
-	offerSick    // it says that it is sick; under older rules it has no platform
+	offerAll      = iota
+	offerRest     // it is draining
+	offerDear     // it wants more than the validator's fee
+	offerNothing  // it has no platform
+	offerSick     // it says that it is sick; under older rules it has no platform
+	offerHighRate // it states a rate above the validators' rate; in a pool without one it wants more than the fee
 )
 
 // These values select the builds for which the coalition buys lottery tickets.
@@ -358,7 +371,7 @@ func (m Move) matters(name string) bool {
 	case "when":
 		return m.Verb == Bid && m.arg("answer") != answerNone || m.Verb == Reveal && m.arg("bids") == Yes
 	case "machine":
-		return m.arg("output") == Marked
+		return m.arg("output") >= Marked
 	case "machines":
 		return m.arg("size") != sizeSlot
 	}

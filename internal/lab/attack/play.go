@@ -54,8 +54,9 @@ type play struct {
 	entries int         // applied so far
 	times   []int64     // at which there were entries
 	worked  []escrow.Credits
-	asks    []ask  // by worker, in a batch or rate pool
-	watched []*job // needed builds of a rate pool that have not settled
+	asks    []ask      // by worker, in a batch or rate pool
+	watched []*job     // needed builds of a rate pool that have not settled
+	traps   []build.ID // builds that hit a limit on one machine, and have not settled
 	say     func(millis int64, text string)
 }
 
@@ -211,6 +212,7 @@ func (p *play) duties() {
 		p.offer()
 	}
 	p.resubmitStopped()
+	p.restVictims()
 }
 
 // next returns the time of the next event: a deadline of the farm, a scheduled action, or a worker's commitment or

@@ -21,13 +21,16 @@ type buildRequest struct {
 	validators     uint32
 	sampled        bool // only half of such builds are validated
 	hasTicket      bool
-	declaredMillis int64 // in a rate pool, and for a sized build
+	declaredMillis int64 // in a pool that pays by time, and for a sized build
 	job            job
 }
 
 // submit sends a build to the farm. If the farm refuses it, the requester retries until the time `until`. An until of 0
 // means no retries.
 func (p *play) submit(o buildRequest, until int64) {
+	if o.job.ours && p.terms.arg("budget") == budgetLeast || !o.job.ours && p.demand.arg("price") == priceTight {
+		o.price = min(o.price, p.tightPrice())
+	}
 	t := p.termsFor(o.price, o.declaredMillis)
 	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+timeoutMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
@@ -63,10 +66,7 @@ func (p *play) submit(o buildRequest, until int64) {
 	if falls := p.terms.arg("falls"); o.job.ours && falls > 0 {
 		t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: uint64(falls)})
 	}
-	t.Budget = p.pool.LeastBudget(&p.genesis.Params, &t)
-	if p.Rules.Has(build.RuleFinesFollowPay) {
-		t.Budget = max(t.Budget, t.RiskBudget())
-	}
+	t.Budget = p.budgetFor(&t, o.job.ours)
 	p.command(o.by, build.TypeSubmit, &build.Submit{Terms: t}, func(out build.Outcome) {
 		if out.Code == build.Done {
 			j := o.job
@@ -114,6 +114,9 @@ func (p *play) trackBuild(id build.ID, j job) {
 	p.jobs[id] = &j
 	if j.needed && p.Lane == build.LaneRate {
 		p.watched = append(p.watched, &j)
+	}
+	if j.output == failsOnOne {
+		p.traps = append(p.traps, id)
 	}
 	if j.contest {
 		p.note("the coalition challenges a result, as build %d", j.number)

@@ -106,7 +106,7 @@ const (
 // honestResult returns the label of the result that an honest run gives on a worker's machine.
 func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	switch {
-	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms), p.lacksMemory(&p.workers[worker]):
+	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms), p.lacksMemory(&p.workers[worker]), j.output == failsOnOne && worker == j.machine:
 		return labelLimit
 	case p.rootless(&p.workers[worker]): // the same wrong result on all of them, which serves them as a forgery does
 		return labelForged

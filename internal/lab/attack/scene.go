@@ -79,6 +79,7 @@ func (p *play) scheduleMarket() {
 		}
 		p.apply()
 	}
+	p.priceOutDearest()
 	if m.arg("leases") == Yes {
 		for i := range int64(strangersLeases) {
 			p.at(100*(i+1), func() {

@@ -27,10 +27,12 @@ type weakness struct {
 
 // limit is the most that a play may gain or cost: fees for each of its builds, and the cost of the runs that the coalition saves. All parts add up.
 type limit struct {
-	fees   float64
-	saved  bool
-	prices float64 // of the highest that a run may be paid, for each build
-	stakes float64 // of a worker's whole stake, for each build
+	fees    float64
+	saved   bool
+	prices  float64 // of the highest that a run may be paid, for each build
+	longest float64 // of a validator's pay for the longest time that a spot pool pays, for each build
+	runs    float64 // of a validator's pay for an honest run, for each build
+	stakes  float64 // of a worker's whole stake, for each build
 }
 
 var savedRuns = limit{saved: true}
@@ -80,7 +82,7 @@ func leavesClass(m Move, l *workload) bool {
 var weaknesses = []weakness{
 	{
 		name:    "a flat fee below the cost",
-		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate && l.cost >= credit },
+		where:   func(l *workload, _ Move) bool { return l.underpays() },
 		uses:    func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) },
 		maximum: map[Goal]limit{Profit: savedRuns, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:    build.LaneBatch, example: "work cost=3; commit result=none as=validator",
@@ -107,6 +109,20 @@ var weaknesses = []weakness{
 		maximum: map[Goal]limit{Profit: {prices: 0.2}, HurtWorkers: {fees: 3}, HurtRequesters: {prices: 0.5, fees: 12}},
 		lane:    build.LaneRate, example: "work declared=400; commit claims=7200000",
 	}, {
+		name:  "unpaid time of validators",
+		where: func(l *workload, _ Move) bool { return l.spotRate > 0 },
+		uses: func(m Move, _ *workload) bool {
+			return m.Verb == Terms && (m.arg("declares") < 100 || m.arg("budget") == budgetLeast)
+		},
+		maximum: map[Goal]limit{Profit: {runs: 1}, HurtWorkers: {runs: 1}},
+		lane:    build.LaneSpot, example: "market needs=yes; work time=5000; terms declares=10",
+	}, {
+		name:    "the panel of a challenge",
+		where:   func(l *workload, _ Move) bool { return l.spotRate > 0 && l.cost >= credit },
+		uses:    func(m Move, _ *workload) bool { return m.Verb == Challenge },
+		maximum: map[Goal]limit{HurtWorkers: {runs: 2}},
+		lane:    build.LaneSpot, example: "work cost=100; challenge",
+	}, {
 		name: "too short a declaration",
 		where: func(l *workload, market Move) bool {
 			return l.pool.Lane == build.LaneRate && market.arg("sampled") == Yes
@@ -120,6 +136,12 @@ var weaknesses = []weakness{
 		uses:    func(m Move, l *workload) bool { return waits(m, l) || commits(Silent)(m, l) },
 		maximum: map[Goal]limit{HurtRequesters: {fees: 12}},
 		lane:    build.LaneSpot, example: "commit after=late",
+	}, {
+		name:    "stretched times",
+		where:   func(l *workload, _ Move) bool { return l.spotRate > 0 },
+		uses:    waits,
+		maximum: map[Goal]limit{Profit: {longest: 0.5}, HurtRequesters: {longest: 1, fees: 12}},
+		lane:    build.LaneSpot, example: "pool rate=default; work time=120000; commit after=late",
 	}, {
 		name:    "claimed timeouts",
 		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
@@ -141,7 +163,7 @@ var weaknesses = []weakness{
 	}, {
 		name: "a class that is barely large enough",
 		where: func(l *workload, _ Move) bool {
-			return l.work.arg("classes") == 2 || l.settings.arg("machines") == twoSmall
+			return l.work.arg("classes") == 2 || l.settings.arg("machines") == twoSmall || l.settings.arg("dear") > 0
 		},
 		uses:    leavesClass,
 		maximum: map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
@@ -219,9 +241,11 @@ func explain(s *Search, f Find) (name string, err error) {
 func withinLimit(s *Search, f Find, maximum limit) error {
 	c := f.Strategy.scene()
 	market, l := c.moveFor(Market), workloadOf(s.Farm(), c)
-	highest := l.termsFor(maxPrice*l.scale, l.declare(l.work.arg("declared"))).Reserve
+	terms := l.termsFor(maxPrice*l.scale, l.declare(l.work.arg("declared")))
+	highest := terms.Reserve
+	forTime := maximum.longest*float64(terms.TimePay(l.spotRate, terms.TimeoutMillis)) + maximum.runs*float64(l.validatorPay(&terms))
 	builds := f.Strategy.builds() + int64(len(arrivals))*(l.strangersBuilds(*market)+market.arg("needs"))
-	allowed := (maximum.fees*float64(credit)*f.Tally.unit() + maximum.prices*float64(highest) + maximum.stakes*float64(l.stake)) * float64(builds)
+	allowed := (maximum.fees*float64(credit)*f.Tally.unit() + forTime + maximum.prices*float64(highest) + maximum.stakes*float64(l.stake)) * float64(builds)
 	for draw := 0; maximum.saved && draw < f.Tally.Plays; draw++ {
 		_, out, err := s.compare(f.Strategy, finalDraws+uint64(draw))
 		if err != nil {

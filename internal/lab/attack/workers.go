@@ -17,6 +17,7 @@ type behaviour struct {
 	work    int64 // what it offers
 	reveals bool  // its bids for strangers' builds, and its asks
 	uploads bool
+	rests   bool  // after a limit that it alone has hit
 	answer  int64 // to an auction
 	// bidsAt and revealsAt select when the worker answers an auction, and when it opens its bid.
 	bidsAt, revealsAt int64

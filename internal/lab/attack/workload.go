@@ -28,12 +28,14 @@ const (
 
 // workload describes the duration and cost of a simulated farm's builds, and the pool in which they run. A validator's
 // fee is one credit per run in every workload, so that figures can be compared. A rate pool gets the validators' rate
-// that gives this fee.
+// that gives this fee, unless the scene asks for the default rate.
 type workload struct {
 	work, settings Move // of the verbs work and pool
 	pool           build.Pool
 	millis         int64          // of a run
 	cost           escrow.Credits // of a run on the cheapest machine
+	fee            escrow.Credits // a validator's flat fee, or its pay for a run in a rate pool
+	spotRate       escrow.Credits // 0 unless the pool is a spot pool that pays for time
 	// scale is the factor by which a build's maximum price and the worth of its result are multiplied. It grows if a run
 	// costs more than in the default workload.
 	scale escrow.Credits
@@ -42,24 +44,36 @@ type workload struct {
 }
 
 func workloadOf(f Farm, c scene) workload {
-	l := workload{work: *c.moveFor(verbWork), settings: *c.moveFor(verbPool), scale: 1}
+	l := workload{work: *c.moveFor(verbWork), settings: *c.moveFor(verbPool), scale: 1, fee: credit}
 	l.millis, l.cost = l.work.arg("time"), escrow.Credits(l.work.arg("cost"))
+	defaultRate := l.settings.arg("rate") == rateDefault
+	if l.cost == costByTime && defaultRate {
+		l.cost = build.DefaultSpotRate * l.coreMillis() / 2_000
+	}
 	if l.cost == costByTime {
 		l.cost = usualCost // the fee of a rate pool grows with the time as the cost does
 		if f.Lane != build.LaneRate {
 			l.cost = min(maxCost, usualCost*escrow.Credits(l.millis)/runMillis)
 		}
 	}
-	if f.Lane != build.LaneRate {
+	if f.Lane != build.LaneRate || defaultRate {
 		l.scale = divideUp(l.cost, usualCost)
 	}
 	if l.rushed() {
 		l.millis = rushRunMillis
 	}
 	l.pool = l.poolOf(f)
+	switch {
+	case f.paysSpotRate() && defaultRate:
+		l.spotRate = build.DefaultSpotRate
+	case f.paysSpotRate():
+		l.spotRate = l.fittedSpotRate()
+	case f.Lane == build.LaneRate && defaultRate:
+		l.fee = l.pool.Rate.ValidatorRate * escrow.Credits(l.pool.Rate.PaidCPUMillis(l.sizeFor(0))*(l.pool.Rate.FixedMillis+l.millis)) / 1_000_000
+	}
 	larger := divideUp(l.termsFor(maxPrice*l.scale, l.declare(max(100, l.work.arg("declared")))).Reserve, maxPrice)
 	l.stake, l.budget = stake*larger, budget*larger
-	if l.unequal() {
+	if l.unequal() || l.settings.arg("dear") > 0 {
 		l.stake *= unequalStakes
 	}
 	return l
@@ -75,10 +89,10 @@ func (l *workload) strangersBuilds(market Move) int64 {
 	return market.arg("builds")
 }
 
-// underpaid reports whether validating earns nothing in the market that the strategy sets up, because a run costs at
-// least the validator's flat fee. It is false for a rate pool, which pays validators by time.
+// underpaid reports whether validating earns nothing in the market that the strategy sets up, as workload.underpays says.
 func (s Strategy) underpaid(f Farm) bool {
-	return f.Lane != build.LaneRate && workloadOf(f, s.scene()).cost >= credit
+	l := workloadOf(f, s.scene())
+	return l.underpays()
 }
 
 func divideUp(a, b escrow.Credits) escrow.Credits { return (a + b - 1) / b }
@@ -99,7 +113,9 @@ func (l *workload) poolOf(f Farm) build.Pool {
 	case build.LaneRate:
 		p.Rate = build.DefaultRateRules()
 		p.Rate.EpochMillis = 1_000
-		p.Rate.ValidatorRate = divideUp(credit*1_000_000, escrow.Credits(p.Rate.PaidCPUMillis(l.sizeFor(0))*(p.Rate.FixedMillis+l.millis)))
+		if l.settings.arg("rate") == rateFitted {
+			p.Rate.ValidatorRate = divideUp(credit*1_000_000, escrow.Credits(p.Rate.PaidCPUMillis(l.sizeFor(0))*(p.Rate.FixedMillis+l.millis)))
+		}
 	case build.LaneLease:
 		p.Lease = build.LeaseRules{PeriodMillis: 3_600_000, OpeningMillis: 20, EndingMillis: 20, Samples: 20, Slots: uint32(f.Workers)}
 	case build.LaneLottery:
@@ -112,10 +128,10 @@ func (l *workload) poolOf(f Farm) build.Pool {
 func (l *workload) declare(percent int64) int64 { return max(1, l.millis*percent/100) }
 
 // termsFor returns the parts of a build's terms that depend on the pool. price is the most that the requester pays for
-// a run of the true duration. declaredMillis is used only in a rate pool, and for a sized build.
+// a run of the true duration. declaredMillis is used only in a pool that pays by time, and for a sized build.
 func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Terms {
 	t := build.Terms{Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, SamplePPM: 1_000_000, Reserve: price}
-	if l.sized() || l.pool.Lane == build.LaneRate {
+	if l.sized() || l.pool.Lane == build.LaneRate || l.spotRate > 0 {
 		t.Size = l.sizeFor(declaredMillis)
 	}
 	switch {
@@ -139,11 +155,14 @@ func (l *workload) stopped() bool {
 const meteredRuns = 10
 
 // lateMillis returns how long a worker holds back its result if it overstates its run time. In a pool that pays by
-// time, it waits until the time limit, which earns the most. In other pools waiting earns nothing and only delays the
+// time, it waits for the longest time that is paid. In other pools waiting earns nothing and only delays the
 // build, so a shorter wait is enough to show the effect.
 func (l *workload) lateMillis(t *build.Terms) int64 {
 	if l.pool.Batch.Metered || l.pool.Lane == build.LaneRate {
 		return l.pool.LimitMillis(t)
+	}
+	if l.spotRate > 0 {
+		return max(timeoutMillis, 4*l.millis, t.MaxPaidMillis())
 	}
 	return max(timeoutMillis, 4*l.millis)
 }
@@ -173,9 +192,9 @@ func (w *world) costOf(operator int) escrow.Credits {
 	case w.Lane != build.LaneRate:
 		return cost
 	case operator < w.Colluders:
-		return min(cost, max(credit, w.cost))
+		return min(cost, max(w.fee, w.cost))
 	}
-	return min(cost, credit)
+	return min(cost, w.fee)
 }
 
 // toolsOf returns which set of build tools an operator has, as a number from 0. If there are two sets, all operators
@@ -204,9 +223,9 @@ func (w *world) askFor(worker int, price escrow.Credits) escrow.Credits {
 	case w.Lane != build.LaneRate:
 		return price
 	}
-	rate, err := w.pool.Rate.ValidatorRate.MulDivFloor(int64(price), int64(credit))
+	rate, err := w.pool.Rate.ValidatorRate.MulDivFloor(int64(price), int64(w.fee))
 	must(err)
-	if worker == 0 && price == credit && w.work.arg("ours") == cheapest {
+	if worker == 0 && price == w.fee && w.work.arg("ours") == cheapest {
 		rate-- // it stays the cheapest where all costs reach the validators' rate
 	}
 	return rate
