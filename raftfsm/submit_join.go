@@ -12,12 +12,17 @@ func (s *State) joinable(requester ID, t *build.Terms) *build.Build {
 		return nil
 	}
 	profile, _ := s.Profile(pool.Name)
-	for _, b := range s.builds.joinable[build.CacheKey(requester, t)] {
+	for _, b := range s.builds.equalUnderWay(requester, t) {
 		if b.Profile == profile && b.CanServe(t, pool) {
 			return b
 		}
 	}
 	return nil
+}
+
+// equalUnderWay returns the joinable builds that have the cache key of a submission, oldest first.
+func (bs *builds) equalUnderWay(requester ID, t *build.Terms) []*build.Build {
+	return bs.joinable[build.CacheKey(requester, t)]
 }
 
 // indexForJoins lists a build among those that a submission may join, until it has settled.
@@ -44,11 +49,13 @@ func (bs *builds) forgetTry(b *build.Build) {
 	}
 }
 
-// NextTry returns the build that has the key build.TryKey, if the farm state still has that build.
-func (s *State) NextTry(key ID) (ID, bool) {
-	id, ok := s.builds.nextTries[key]
+func (bs *builds) nextTry(key ID) (ID, bool) {
+	id, ok := bs.nextTries[key]
 	return id, ok
 }
+
+// NextTry returns the build that has the key build.TryKey, if the farm state still has that build.
+func (s *State) NextTry(key ID) (ID, bool) { return s.builds.nextTry(key) }
 
 // checkTry refuses terms that try a build again which is still under way. The farm state may have dropped the earlier
 // build, so an unknown id is no error.

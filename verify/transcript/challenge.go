@@ -65,6 +65,7 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Provisional", false, t.Provisional)
 	expect(j, "Build.Terms.Warm", 0, len(t.Warm))
 	expect(j, "Build.Terms.Once", false, t.Once)
+	expect(j, "Build.Terms.Replaces", [32]byte{}, t.Replaces)
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 

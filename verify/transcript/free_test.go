@@ -9,6 +9,7 @@ const (
 	sentence  = "a sentence for a person; the rules never read it"
 	unordered = "order of arrival, which the rules leave out of account"
 	epochs    = "follows from all asks and builds of the epoch, or from the draws of tickets: the report names it as not checked"
+	requests  = "which other requests waited for the build: their commands are in the log, and no payment follows from them"
 	hidden    = "was never opened: what it hid does not exist outside the farm"
 	author    = "its author's word under its author's signature, which the provenance bundle is checked for"
 )
@@ -44,6 +45,8 @@ var free = map[string]string{
 	"Build.Isolated":                     "whether the requester is an isolated CI job: " + registry,
 	"Build.Job":                          "the run of the CI job that ordered the build: " + registry,
 	"Build.Order":                        "who submitted the build: the audit finds the command in the log",
+	"Build.Joined":                       requests,
+	"Build.Left":                         requests,
 	"Build.Sequence":                     counter,
 	"Build.SettledOrder":                 counter,
 	"Build.Version":                      counter,

@@ -29,6 +29,9 @@ func EndingOf(r *client.Report) Ending {
 	if r.Reused {
 		e.Time = "from the cache, saved " + e.Time
 	}
+	if r.Joined {
+		e.Time = "joined an equal build of " + e.Time
+	}
 	e.Time += Cost(r)
 	if r.ExitStatus(false) != client.ExitDone {
 		e.Error, e.Gist = Failure(r)
@@ -130,7 +133,7 @@ func Cost(reports ...*client.Report) string {
 	for _, r := range reports {
 		priced = priced || r.Price != nil
 		switch {
-		case r.Price == nil:
+		case r.Price == nil, r.Reused:
 		case r.Overview.Cost == nil:
 			open = true
 		default:
