@@ -276,6 +276,10 @@ func (c *Client) Do(ctx context.Context, kind build.Type, payload wire.Record) (
 // *RefusedError means that nothing was changed. ErrOutcomeUnknown means that the command may have been applied.
 // Any other error means that nothing was sent.
 func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
+	return c.do(ctx, request, kind, payload, Purpose{})
+}
+
+func (c *Client) do(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record, p Purpose) (*gavelv1.Receipt, error) {
 	if c.signer == nil {
 		return nil, fmt.Errorf("a %s command must be signed, but no key was given", kind)
 	}
@@ -284,7 +288,7 @@ func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, pa
 		return nil, err
 	}
 	until := info.FarmMillis + (age + commandValidity).Milliseconds()
-	receipt, err := c.send(ctx, request, kind, payload, info, until)
+	receipt, err := c.send(ctx, request, kind, payload, p, info, until)
 	var refused *RefusedError
 	if !errors.As(err, &refused) || refused.Code != build.CodeStale {
 		return receipt, err
@@ -295,11 +299,11 @@ func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, pa
 	if infoErr != nil || fresh.FarmMillis <= until {
 		return receipt, err
 	}
-	return c.send(ctx, request, kind, payload, fresh, fresh.FarmMillis+commandValidity.Milliseconds())
+	return c.send(ctx, request, kind, payload, p, fresh, fresh.FarmMillis+commandValidity.Milliseconds())
 }
 
 // send signs a command that expires at the farm time `until`, sends it and checks the receipt.
-func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record, info *gavelv1.InfoResponse, until int64) (*gavelv1.Receipt, error) {
+func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record, p Purpose, info *gavelv1.InfoResponse, until int64) (*gavelv1.Receipt, error) {
 	account, err := c.Account(ctx)
 	if err != nil {
 		return nil, err
@@ -310,9 +314,9 @@ func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, pa
 		return nil, fmt.Errorf("signing a %s command: %w", kind, err)
 	}
 	raw := wire.Encode(&command)
-	receipt, err := c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
+	receipt, err := c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw, Purpose: p.Proto()})
 	if err == nil && c.removed(receipt.Coordinator) { // the receipt's signer has since left the cluster, so get a new receipt from a current member
-		receipt, err = c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
+		receipt, err = c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw, Purpose: p.Proto()})
 	}
 	if err != nil {
 		return nil, sendError(kind, err)

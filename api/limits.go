@@ -97,3 +97,10 @@ const (
 
 // MaxListedBuilds is the largest number of builds that a farm lists at once.
 const MaxListedBuilds = 500
+
+const (
+	// MaxPurposeBytes limits each name in a Purpose, because coordinators keep the names as long as the log.
+	MaxPurposeBytes = 200
+	// MaxPurposes is how many builds one call may ask the purposes of. The answer then fits into a message.
+	MaxPurposes = 1000
+)

@@ -216,7 +216,7 @@ func (n *node) startEvictor(s *stores, results *actioncache.Server) {
 }
 
 // diskUsage returns disk usage in bytes for diskbudget.Evictor.Rooms. `kept` is the size of the blobs that the
-// transparency log needs, plus the recorded cache hits of CI jobs. `small` is the size of the small blobs
+// transparency log needs, plus the recorded cache hits of CI jobs and the purposes of builds. `small` is the size of the small blobs
 // in the database.
 func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 	sharers := int64(s.budget.Config().Sharers)
@@ -226,7 +226,7 @@ func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 		return size * sharers
 	}
 	kept, err = sizedDir(dataformat.Files(s.dir, "kept")).Size(ctx)
-	kept += rows(kv.KeptBlobs, kv.KeptBlobs+1) + rows(kv.JobHits, kv.JobHits)
+	kept += rows(kv.KeptBlobs, kv.KeptBlobs+1) + rows(kv.JobHits, kv.JobHits) + rows(kv.Purposes, kv.Purposes)
 	small = rows(kv.Blobs, kv.Blobs+1)
 	return kept, small, err
 }

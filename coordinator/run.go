@@ -368,7 +368,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Clock: &n.clock, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.describeChange, Behind: n.members.storeBehind,
-		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, States: n.states, LogURL: c.logURL(), PublicLog: c.PublicLog, Logs: files.logs, Stores: files, Log: n.log,
+		Blobs: files.access, Names: files.names, Hits: files.hits, Purposes: files.purposes, Bazel: files.bazel, Evidence: n.evidence, States: n.states, LogURL: c.logURL(), PublicLog: c.PublicLog, Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.changingWarnings, Reuse: n.reuse, Standings: n.standings,
 		PublicAddress: public.api, PublicPages: public.pages,
 	})

@@ -43,6 +43,7 @@ type stores struct {
 	names      *blake3names.Table
 	assets     *downloadcache.Records
 	hits       *ciruns.Hits
+	purposes   *ciruns.Purposes
 	bazel      *bazelruns.Store
 	registry   *images.Registry
 	logs       *service.Logs
@@ -115,6 +116,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		DB: s.here.db, Mirror: s.mirror, Runs: ciruns.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return ciruns.Coordinators(n.fsm) },
 	})
+	s.purposes = ciruns.OpenPurposes(s.here.db, s.mirror)
 	room := s.budget.Config()
 	s.bazel = bazelruns.Open(bazelruns.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.uptime.Age(s.retained().Blobs) }})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)

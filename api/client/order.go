@@ -109,6 +109,10 @@ type Order struct {
 	// WorthPerMinute is what the requester would pay to get the result one minute sooner. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
 
+	// Purpose names the project, job and commit for the account's statement. It is not part of the action, and stays out
+	// of the transparency log.
+	Purpose api.Purpose
+
 	// Journal, if set, records the id of each build of the order. It may also supply an earlier build, which is then
 	// resumed instead of submitting a new one.
 	Journal Journal

@@ -97,7 +97,7 @@ func (f *Farm) sendTerms(ctx context.Context, d *draft) (*gavelv1.Receipt, error
 	if d.order.Journal != nil {
 		d.order.Journal.Note(d.digest(), d.sent)
 	}
-	return f.DoAs(ctx, request, build.TypeSubmit, &build.Submit{Terms: *d.terms})
+	return f.SubmitAs(ctx, request, d.terms, d.order.Purpose)
 }
 
 // withJournal wraps the callback `changed` so that each new build id is first recorded in the journal. The id differs from

@@ -1,5 +1,5 @@
-// Package ciruns stores the verified token claims of CI jobs, which results each job got from a cache, and the
-// repository id to which each CI rule is pinned. It does not decide who may see them. Every
+// Package ciruns stores the verified token claims of CI jobs, which results each job got from a cache, the
+// repository id to which each CI rule is pinned, and the purpose of each build. It does not decide who may see them. Every
 // coordinator can read the records that any coordinator has stored.
 package ciruns
 

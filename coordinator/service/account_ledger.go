@@ -20,6 +20,9 @@ func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *g
 	if err != nil {
 		return nil, err
 	}
+	if len(in.Builds) > 0 {
+		return s.readPurposes(ctx, caller, in.Builds)
+	}
 	if in.Current {
 		leave, err := s.enter(s.pending, caller)
 		if err != nil {

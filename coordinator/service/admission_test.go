@@ -142,7 +142,7 @@ func TestStrangersAddOnlyAFewAccountsAndReservations(t *testing.T) {
 			f.Command(k, build.TypeStake, &build.Stake{Amount: 1}),
 			f.Command(k, build.TypeRevoke, &build.Revoke{Account: k.ID(), Key: k.ID()}),
 		} {
-			_, index, err := f.server.checkAndPropose(t.Context(), &m)
+			_, index, err := f.server.checkAndPropose(t.Context(), &m, api.Purpose{})
 			check(t, err)
 			if index != 0 {
 				proposed[m.Type]++

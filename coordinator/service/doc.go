@@ -11,6 +11,7 @@
 //
 //	submit     submit.go                   the checks of a submission that need the store
 //	           submit_cirule.go            a CI job gets the cached result of an earlier job of its rule
+//	           submit_purpose.go           the project, job and commit of a build, and who may read them
 //	           submit_secrets.go           which environment variables look like secrets
 //	           submit_imageenv.go          an image's own variables are exempt from that check
 //	           submit_challenge.go         whether an old result can be challenged; how a challenge is shown

@@ -127,3 +127,6 @@ const (
 	// logFilePartBytes is the maximum message size when a peer reads a file of the transparency log.
 	logFilePartBytes = 1 << 20
 )
+
+// purposeTimeout is how long a submission waits for the other coordinators to store or send a build's purpose.
+const purposeTimeout = 3 * time.Second

@@ -106,6 +106,7 @@ type Config struct {
 	Blobs     *Blobs
 	Names     *blake3names.Table // maps the BLAKE3 names of blobs
 	Hits      *ciruns.Hits       // the cache hits of CI jobs; may be nil
+	Purposes  *ciruns.Purposes   // what builds are for; may be nil
 	Evidence  Evidence
 	States    *monthstate.Keeper // may be nil
 	LogURL    string             // where the log is published; empty if the log is not published

@@ -39,7 +39,7 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 		return nil, err
 	}
 	defer leave()
-	outcome, index, err := s.checkAndPropose(ctx, &m)
+	outcome, index, err := s.checkAndPropose(ctx, &m, api.PurposeOf(in.Purpose))
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 }
 
 // checkAndPropose returns a command's outcome and its Raft index. The index is 0 if the command was not proposed.
-func (s *Server) checkAndPropose(ctx context.Context, m *build.Command) (build.Outcome, uint64, error) {
+func (s *Server) checkAndPropose(ctx context.Context, m *build.Command, purpose api.Purpose) (build.Outcome, uint64, error) {
 	if out := s.precheck(m); out.Code != build.Done {
 		return out, 0, nil
 	}
@@ -70,7 +70,7 @@ func (s *Server) checkAndPropose(ctx context.Context, m *build.Command) (build.O
 	if err != nil || out.Code != build.Done {
 		return out, 0, err
 	}
-	out, index, err := s.propose(ctx, m)
+	out, index, err := s.proposeWithPurpose(ctx, m, purpose)
 	if err == nil && m.Type == build.TypeCIRule && out.Code == build.Done {
 		s.unpinRemoved(ctx, m, out.Subject)
 	}

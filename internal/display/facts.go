@@ -176,5 +176,5 @@ func (o *Overview) describe(a *action.Action) {
 	}
 	o.title = nameOf(a)
 	repository, commit, _ := attest.ParseSource(a.Source) // most actions name no source
-	o.project, o.Commit = projectOf(repository), commit
+	o.project, o.Commit = ProjectOf(repository), commit
 }

@@ -99,8 +99,8 @@ func (o *Overview) Origin() string {
 	return o.project + " at " + commit
 }
 
-// projectOf returns the name of a repository, which is the end of its URL.
-func projectOf(repository string) string {
+// ProjectOf returns the name of a repository, which is the end of its URL.
+func ProjectOf(repository string) string {
 	repository = strings.TrimSuffix(strings.TrimRight(repository, "/"), ".git")
 	return repository[strings.LastIndexByte(repository, '/')+1:]
 }

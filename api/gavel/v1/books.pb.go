@@ -26,7 +26,9 @@ type BooksRequest struct {
 	// current makes the coordinator first apply all that the farm has committed.
 	Current bool `protobuf:"varint,1,opt,name=current,proto3" json:"current,omitempty"`
 	// references asks what is booked under them, at most 1000. Only the treasurer and the admin may ask.
-	References    []string `protobuf:"bytes,2,rep,name=references,proto3" json:"references,omitempty"`
+	References []string `protobuf:"bytes,2,rep,name=references,proto3" json:"references,omitempty"`
+	// builds asks only for the purposes of these builds, at most 1000.
+	Builds        [][]byte `protobuf:"bytes,1170,rep,name=builds,proto3" json:"builds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,6 +77,13 @@ func (x *BooksRequest) GetReferences() []string {
 	return nil
 }
 
+func (x *BooksRequest) GetBuilds() [][]byte {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
+}
+
 type BooksResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rules         uint32                 `protobuf:"varint,1,opt,name=rules,proto3" json:"rules,omitempty"`
@@ -96,7 +105,9 @@ type BooksResponse struct {
 	// deposits are those of the references that are booked.
 	Deposits []*BookedDeposit `protobuf:"bytes,15,rep,name=deposits,proto3" json:"deposits,omitempty"`
 	// overpaid are the caller's, or all for the treasurer and the admin. They are sorted by age.
-	Overpaid      []*Overpaid `protobuf:"bytes,16,rep,name=overpaid,proto3" json:"overpaid,omitempty"`
+	Overpaid []*Overpaid `protobuf:"bytes,16,rep,name=overpaid,proto3" json:"overpaid,omitempty"`
+	// purposes has one element for each build in the request. It is empty unless the caller has paid the build or is the admin.
+	Purposes      []*Purpose `protobuf:"bytes,1170,rep,name=purposes,proto3" json:"purposes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +250,13 @@ func (x *BooksResponse) GetDeposits() []*BookedDeposit {
 func (x *BooksResponse) GetOverpaid() []*Overpaid {
 	if x != nil {
 		return x.Overpaid
+	}
+	return nil
+}
+
+func (x *BooksResponse) GetPurposes() []*Purpose {
+	if x != nil {
+		return x.Purposes
 	}
 	return nil
 }
@@ -476,12 +494,13 @@ var File_gavel_v1_books_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_books_proto_rawDesc = "" +
 	"\n" +
-	"\x14gavel/v1/books.proto\x12\bgavel.v1\"H\n" +
+	"\x14gavel/v1/books.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"a\n" +
 	"\fBooksRequest\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\bR\acurrent\x12\x1e\n" +
 	"\n" +
 	"references\x18\x02 \x03(\tR\n" +
-	"references\"\x8e\x04\n" +
+	"references\x12\x17\n" +
+	"\x06builds\x18\x92\t \x03(\fR\x06builds\"\xbe\x04\n" +
 	"\rBooksResponse\x12\x14\n" +
 	"\x05rules\x18\x01 \x01(\rR\x05rules\x12\x1c\n" +
 	"\ttreasurer\x18\x02 \x01(\fR\ttreasurer\x12%\n" +
@@ -501,7 +520,8 @@ const file_gavel_v1_books_proto_rawDesc = "" +
 	"free_stake\x18\r \x01(\x03R\tfreeStake\x12*\n" +
 	"\apayouts\x18\x0e \x03(\v2\x10.gavel.v1.PayoutR\apayouts\x123\n" +
 	"\bdeposits\x18\x0f \x03(\v2\x17.gavel.v1.BookedDepositR\bdeposits\x12.\n" +
-	"\boverpaid\x18\x10 \x03(\v2\x12.gavel.v1.OverpaidR\boverpaid\"P\n" +
+	"\boverpaid\x18\x10 \x03(\v2\x12.gavel.v1.OverpaidR\boverpaid\x12.\n" +
+	"\bpurposes\x18\x92\t \x03(\v2\x11.gavel.v1.PurposeR\bpurposes\"P\n" +
 	"\bOverpaid\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -543,18 +563,20 @@ var file_gavel_v1_books_proto_goTypes = []any{
 	(*Overpaid)(nil),      // 2: gavel.v1.Overpaid
 	(*Payout)(nil),        // 3: gavel.v1.Payout
 	(*BookedDeposit)(nil), // 4: gavel.v1.BookedDeposit
+	(*Purpose)(nil),       // 5: gavel.v1.Purpose
 }
 var file_gavel_v1_books_proto_depIdxs = []int32{
 	3, // 0: gavel.v1.BooksResponse.payouts:type_name -> gavel.v1.Payout
 	4, // 1: gavel.v1.BooksResponse.deposits:type_name -> gavel.v1.BookedDeposit
 	2, // 2: gavel.v1.BooksResponse.overpaid:type_name -> gavel.v1.Overpaid
-	0, // 3: gavel.v1.Books.Read:input_type -> gavel.v1.BooksRequest
-	1, // 4: gavel.v1.Books.Read:output_type -> gavel.v1.BooksResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	5, // 3: gavel.v1.BooksResponse.purposes:type_name -> gavel.v1.Purpose
+	0, // 4: gavel.v1.Books.Read:input_type -> gavel.v1.BooksRequest
+	1, // 5: gavel.v1.Books.Read:output_type -> gavel.v1.BooksResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_books_proto_init() }
@@ -562,6 +584,7 @@ func file_gavel_v1_books_proto_init() {
 	if File_gavel_v1_books_proto != nil {
 		return
 	}
+	file_gavel_v1_gavel_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{99, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -1492,7 +1492,8 @@ func (x *Coordinator) GetPublicKey() []byte {
 
 type SendRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Command       []byte                 `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"` // canonical build.Command
+	Command       []byte                 `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"`    // canonical build.Command
+	Purpose       *Purpose               `protobuf:"bytes,1170,opt,name=purpose,proto3" json:"purpose,omitempty"` // of a submission; it is not signed, and never enters the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1534,6 +1535,74 @@ func (x *SendRequest) GetCommand() []byte {
 	return nil
 }
 
+func (x *SendRequest) GetPurpose() *Purpose {
+	if x != nil {
+		return x.Purpose
+	}
+	return nil
+}
+
+// Purpose says what a build is for, in its requester's own words. Each field may be empty.
+type Purpose struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Project       string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Commit        string                 `protobuf:"bytes,3,opt,name=commit,proto3" json:"commit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Purpose) Reset() {
+	*x = Purpose{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Purpose) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Purpose) ProtoMessage() {}
+
+func (x *Purpose) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Purpose.ProtoReflect.Descriptor instead.
+func (*Purpose) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Purpose) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *Purpose) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Purpose) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
 // Receipt is signed by the coordinator that gives it, over
 // H("receipt" ‖ cluster ‖ coordinator ‖ command digest ‖ index ‖ code ‖ subject).
 type Receipt struct {
@@ -1551,7 +1620,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1632,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1645,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Receipt) GetCommandDigest() []byte {
@@ -1637,7 +1706,7 @@ type GetBuildRequest struct {
 
 func (x *GetBuildRequest) Reset() {
 	*x = GetBuildRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1718,7 @@ func (x *GetBuildRequest) String() string {
 func (*GetBuildRequest) ProtoMessage() {}
 
 func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1731,7 @@ func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildRequest.ProtoReflect.Descriptor instead.
 func (*GetBuildRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetBuildRequest) GetBuild() []byte {
@@ -1772,7 +1841,7 @@ type Build struct {
 
 func (x *Build) Reset() {
 	*x = Build{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1853,7 @@ func (x *Build) String() string {
 func (*Build) ProtoMessage() {}
 
 func (x *Build) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1866,7 @@ func (x *Build) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Build.ProtoReflect.Descriptor instead.
 func (*Build) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Build) GetId() []byte {
@@ -2441,7 +2510,7 @@ type Scoring struct {
 
 func (x *Scoring) Reset() {
 	*x = Scoring{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2522,7 @@ func (x *Scoring) String() string {
 func (*Scoring) ProtoMessage() {}
 
 func (x *Scoring) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2535,7 @@ func (x *Scoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scoring.ProtoReflect.Descriptor instead.
 func (*Scoring) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Scoring) GetFalls() bool {
@@ -2500,7 +2569,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2581,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2594,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Waiting) GetReasons() []string {
@@ -2545,7 +2614,7 @@ type RowChecks struct {
 
 func (x *RowChecks) Reset() {
 	*x = RowChecks{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2626,7 @@ func (x *RowChecks) String() string {
 func (*RowChecks) ProtoMessage() {}
 
 func (x *RowChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2639,7 @@ func (x *RowChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
 func (*RowChecks) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RowChecks) GetRows() []*RowChecks_Row {
@@ -2595,7 +2664,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2676,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2689,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -2677,7 +2746,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2758,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2771,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -2737,7 +2806,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2749,7 +2818,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2762,7 +2831,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Expected) GetPath() string {
@@ -2795,7 +2864,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2876,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2889,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2912,7 +2981,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +2993,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3006,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Attempt) GetRound() string {
@@ -3170,7 +3239,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3182,7 +3251,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3195,7 +3264,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -3245,7 +3314,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3326,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3339,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -3310,7 +3379,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3322,7 +3391,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3335,7 +3404,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -3354,7 +3423,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3366,7 +3435,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3379,7 +3448,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AccountsRequest) GetAdmissions() bool {
@@ -3405,7 +3474,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3486,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3499,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -3500,7 +3569,7 @@ type Admissions struct {
 
 func (x *Admissions) Reset() {
 	*x = Admissions{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3581,7 @@ func (x *Admissions) String() string {
 func (*Admissions) ProtoMessage() {}
 
 func (x *Admissions) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3594,7 @@ func (x *Admissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admissions.ProtoReflect.Descriptor instead.
 func (*Admissions) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Admissions) GetOperators() [][]byte {
@@ -3560,7 +3629,7 @@ type UnlistedWorker struct {
 
 func (x *UnlistedWorker) Reset() {
 	*x = UnlistedWorker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3641,7 @@ func (x *UnlistedWorker) String() string {
 func (*UnlistedWorker) ProtoMessage() {}
 
 func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3654,7 @@ func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedWorker.ProtoReflect.Descriptor instead.
 func (*UnlistedWorker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UnlistedWorker) GetName() string {
@@ -3622,7 +3691,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3703,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3716,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Account) GetId() []byte {
@@ -3738,7 +3807,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3819,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3832,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SelfRequest) GetOperator() string {
@@ -3796,7 +3865,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +3877,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +3890,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -3875,7 +3944,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +3956,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +3969,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -3919,7 +3988,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4000,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4013,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3968,7 +4037,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4049,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4062,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -4054,7 +4123,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4135,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4148,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -4148,7 +4217,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4229,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4242,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterRequest) GetAbilities() bool {
@@ -4205,7 +4274,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4217,7 +4286,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4230,7 +4299,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -4289,7 +4358,7 @@ type Unadmitted struct {
 
 func (x *Unadmitted) Reset() {
 	*x = Unadmitted{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4301,7 +4370,7 @@ func (x *Unadmitted) String() string {
 func (*Unadmitted) ProtoMessage() {}
 
 func (x *Unadmitted) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4314,7 +4383,7 @@ func (x *Unadmitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unadmitted.ProtoReflect.Descriptor instead.
 func (*Unadmitted) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Unadmitted) GetStrangers() []string {
@@ -4371,7 +4440,7 @@ type PoolAbility struct {
 
 func (x *PoolAbility) Reset() {
 	*x = PoolAbility{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4452,7 @@ func (x *PoolAbility) String() string {
 func (*PoolAbility) ProtoMessage() {}
 
 func (x *PoolAbility) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4465,7 @@ func (x *PoolAbility) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolAbility.ProtoReflect.Descriptor instead.
 func (*PoolAbility) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PoolAbility) GetPool() string {
@@ -4459,7 +4528,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4471,7 +4540,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4484,7 +4553,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StatusRequest) GetConnected() bool {
@@ -4533,7 +4602,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +4614,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +4627,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4723,7 +4792,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4804,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4817,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 type WorkersResponse struct {
@@ -4761,7 +4830,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4773,7 +4842,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4786,7 +4855,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -4818,7 +4887,7 @@ type ReusableInvitation struct {
 
 func (x *ReusableInvitation) Reset() {
 	*x = ReusableInvitation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4899,7 @@ func (x *ReusableInvitation) String() string {
 func (*ReusableInvitation) ProtoMessage() {}
 
 func (x *ReusableInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4912,7 @@ func (x *ReusableInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReusableInvitation.ProtoReflect.Descriptor instead.
 func (*ReusableInvitation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReusableInvitation) GetId() []byte {
@@ -4931,7 +5000,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5012,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5025,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Worker) GetId() []byte {
@@ -5215,7 +5284,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5227,7 +5296,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5240,7 +5309,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Sandbox) GetProfiles() []string {
@@ -5270,7 +5339,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5351,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5364,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -5336,7 +5405,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5417,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5430,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -5409,7 +5478,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5490,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5503,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -5592,7 +5661,7 @@ type WantedLog struct {
 
 func (x *WantedLog) Reset() {
 	*x = WantedLog{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5604,7 +5673,7 @@ func (x *WantedLog) String() string {
 func (*WantedLog) ProtoMessage() {}
 
 func (x *WantedLog) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5617,7 +5686,7 @@ func (x *WantedLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedLog.ProtoReflect.Descriptor instead.
 func (*WantedLog) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WantedLog) GetBuild() []byte {
@@ -5674,7 +5743,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5686,7 +5755,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5699,7 +5768,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -5785,7 +5854,7 @@ type Rest struct {
 
 func (x *Rest) Reset() {
 	*x = Rest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5797,7 +5866,7 @@ func (x *Rest) String() string {
 func (*Rest) ProtoMessage() {}
 
 func (x *Rest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5810,7 +5879,7 @@ func (x *Rest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rest.ProtoReflect.Descriptor instead.
 func (*Rest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Rest) GetBuild() []byte {
@@ -5860,7 +5929,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +5941,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +5954,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -5974,7 +6043,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6055,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6068,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -6070,7 +6139,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6082,7 +6151,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6095,7 +6164,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -6193,7 +6262,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6205,7 +6274,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6218,7 +6287,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -6350,7 +6419,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6431,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6444,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -6432,7 +6501,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6513,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +6526,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -6698,7 +6767,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6710,7 +6779,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6723,7 +6792,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -6773,7 +6842,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +6854,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +6867,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -6838,7 +6907,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6850,7 +6919,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6863,7 +6932,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -6884,7 +6953,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6896,7 +6965,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6909,7 +6978,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -6941,7 +7010,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7022,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7035,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 type ReadLogRequest struct {
@@ -6981,7 +7050,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6993,7 +7062,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7006,7 +7075,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -7050,7 +7119,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7062,7 +7131,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7075,7 +7144,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -7126,7 +7195,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7138,7 +7207,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7151,7 +7220,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -7198,7 +7267,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7279,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7292,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -7247,7 +7316,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7259,7 +7328,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7272,7 +7341,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -7326,7 +7395,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7407,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7420,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -7372,7 +7441,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7384,7 +7453,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7397,7 +7466,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -7429,7 +7498,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7441,7 +7510,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7454,7 +7523,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 type AttestationsResponse struct {
@@ -7477,7 +7546,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7558,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7571,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -7588,7 +7657,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7600,7 +7669,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7613,7 +7682,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Attestation) GetName() string {
@@ -7675,7 +7744,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7756,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7769,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Image) GetNames() []string {
@@ -7804,7 +7873,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +7885,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +7898,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -7860,7 +7929,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7872,7 +7941,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7885,7 +7954,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -7939,7 +8008,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7951,7 +8020,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7964,7 +8033,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -7983,7 +8052,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7995,7 +8064,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8008,7 +8077,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -8027,7 +8096,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8108,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8121,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -8071,7 +8140,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8083,7 +8152,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8096,7 +8165,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -8119,7 +8188,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8131,7 +8200,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8144,7 +8213,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -8173,7 +8242,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8254,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8267,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -8224,7 +8293,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8305,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8318,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -8270,7 +8339,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8351,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8364,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -8328,7 +8397,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8340,7 +8409,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8353,7 +8422,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -8373,7 +8442,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8385,7 +8454,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8398,7 +8467,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -8427,7 +8496,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +8508,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +8521,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -8496,7 +8565,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8508,7 +8577,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8521,7 +8590,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -8567,7 +8636,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8579,7 +8648,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8592,7 +8661,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98}
 }
 
 type VouchRequest struct {
@@ -8608,7 +8677,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8620,7 +8689,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[98]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8633,7 +8702,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{98}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -8682,7 +8751,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8694,7 +8763,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8707,7 +8776,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{99}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -8740,7 +8809,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8752,7 +8821,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8765,7 +8834,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{100}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -8786,7 +8855,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[103]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8867,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[103]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8880,7 @@ func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
 func (*RowChecks_Row) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25, 0}
 }
 
 func (x *RowChecks_Row) GetVerdict() uint32 {
@@ -8970,9 +9039,14 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x19\n" +
 	"\bseal_key\x18\x04 \x01(\fR\asealKey\x12\x1d\n" +
 	"\n" +
-	"public_key\x18\x05 \x01(\fR\tpublicKey\"'\n" +
+	"public_key\x18\x05 \x01(\fR\tpublicKey\"U\n" +
 	"\vSendRequest\x12\x18\n" +
-	"\acommand\x18\x01 \x01(\fR\acommand\"\xcc\x01\n" +
+	"\acommand\x18\x01 \x01(\fR\acommand\x12,\n" +
+	"\apurpose\x18\x92\t \x01(\v2\x11.gavel.v1.PurposeR\apurpose\"M\n" +
+	"\aPurpose\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x10\n" +
+	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
+	"\x06commit\x18\x03 \x01(\tR\x06commit\"\xcc\x01\n" +
 	"\aReceipt\x12%\n" +
 	"\x0ecommand_digest\x18\x01 \x01(\fR\rcommandDigest\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -9722,7 +9796,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 107)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -9744,228 +9818,230 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*PoolView)(nil),              // 17: gavel.v1.PoolView
 	(*Coordinator)(nil),           // 18: gavel.v1.Coordinator
 	(*SendRequest)(nil),           // 19: gavel.v1.SendRequest
-	(*Receipt)(nil),               // 20: gavel.v1.Receipt
-	(*GetBuildRequest)(nil),       // 21: gavel.v1.GetBuildRequest
-	(*Build)(nil),                 // 22: gavel.v1.Build
-	(*Scoring)(nil),               // 23: gavel.v1.Scoring
-	(*Waiting)(nil),               // 24: gavel.v1.Waiting
-	(*RowChecks)(nil),             // 25: gavel.v1.RowChecks
-	(*Contest)(nil),               // 26: gavel.v1.Contest
-	(*Dependence)(nil),            // 27: gavel.v1.Dependence
-	(*Expected)(nil),              // 28: gavel.v1.Expected
-	(*Bid)(nil),                   // 29: gavel.v1.Bid
-	(*Attempt)(nil),               // 30: gavel.v1.Attempt
-	(*Transfer)(nil),              // 31: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 32: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 33: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 34: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 35: gavel.v1.AccountsResponse
-	(*Admissions)(nil),            // 36: gavel.v1.Admissions
-	(*UnlistedWorker)(nil),        // 37: gavel.v1.UnlistedWorker
-	(*Account)(nil),               // 38: gavel.v1.Account
-	(*SelfRequest)(nil),           // 39: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 40: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 41: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 42: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 43: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 44: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 45: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 46: gavel.v1.ClusterResponse
-	(*Unadmitted)(nil),            // 47: gavel.v1.Unadmitted
-	(*PoolAbility)(nil),           // 48: gavel.v1.PoolAbility
-	(*StatusRequest)(nil),         // 49: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 50: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 51: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 52: gavel.v1.WorkersResponse
-	(*ReusableInvitation)(nil),    // 53: gavel.v1.ReusableInvitation
-	(*Worker)(nil),                // 54: gavel.v1.Worker
-	(*Sandbox)(nil),               // 55: gavel.v1.Sandbox
-	(*SmallKind)(nil),             // 56: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 57: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 58: gavel.v1.Assignments
-	(*WantedLog)(nil),             // 59: gavel.v1.WantedLog
-	(*Standing)(nil),              // 60: gavel.v1.Standing
-	(*Rest)(nil),                  // 61: gavel.v1.Rest
-	(*Loss)(nil),                  // 62: gavel.v1.Loss
-	(*Attendance)(nil),            // 63: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 64: gavel.v1.AskDuty
-	(*Auction)(nil),               // 65: gavel.v1.Auction
-	(*ValueStep)(nil),             // 66: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 67: gavel.v1.Lease
-	(*Upload)(nil),                // 68: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 69: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 70: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 71: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 72: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 73: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 74: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 75: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 76: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 77: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 78: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 79: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 80: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 81: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 82: gavel.v1.Attestation
-	(*Image)(nil),                 // 83: gavel.v1.Image
-	(*ImageLayer)(nil),            // 84: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 85: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 86: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 87: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 88: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 89: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 90: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 91: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 92: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 93: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 94: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 95: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 96: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 97: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 98: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 99: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 100: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 101: gavel.v1.ArchivedResponse
-	nil,                           // 102: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 103: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 104: gavel.v1.RowChecks.Row
-	nil,                           // 105: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 106: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 107: gavel.v1.ValidatorDraw
+	(*Purpose)(nil),               // 20: gavel.v1.Purpose
+	(*Receipt)(nil),               // 21: gavel.v1.Receipt
+	(*GetBuildRequest)(nil),       // 22: gavel.v1.GetBuildRequest
+	(*Build)(nil),                 // 23: gavel.v1.Build
+	(*Scoring)(nil),               // 24: gavel.v1.Scoring
+	(*Waiting)(nil),               // 25: gavel.v1.Waiting
+	(*RowChecks)(nil),             // 26: gavel.v1.RowChecks
+	(*Contest)(nil),               // 27: gavel.v1.Contest
+	(*Dependence)(nil),            // 28: gavel.v1.Dependence
+	(*Expected)(nil),              // 29: gavel.v1.Expected
+	(*Bid)(nil),                   // 30: gavel.v1.Bid
+	(*Attempt)(nil),               // 31: gavel.v1.Attempt
+	(*Transfer)(nil),              // 32: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 33: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 34: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 35: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 36: gavel.v1.AccountsResponse
+	(*Admissions)(nil),            // 37: gavel.v1.Admissions
+	(*UnlistedWorker)(nil),        // 38: gavel.v1.UnlistedWorker
+	(*Account)(nil),               // 39: gavel.v1.Account
+	(*SelfRequest)(nil),           // 40: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 41: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 42: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 43: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 44: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 45: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 46: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 47: gavel.v1.ClusterResponse
+	(*Unadmitted)(nil),            // 48: gavel.v1.Unadmitted
+	(*PoolAbility)(nil),           // 49: gavel.v1.PoolAbility
+	(*StatusRequest)(nil),         // 50: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 51: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 52: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 53: gavel.v1.WorkersResponse
+	(*ReusableInvitation)(nil),    // 54: gavel.v1.ReusableInvitation
+	(*Worker)(nil),                // 55: gavel.v1.Worker
+	(*Sandbox)(nil),               // 56: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 57: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 58: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 59: gavel.v1.Assignments
+	(*WantedLog)(nil),             // 60: gavel.v1.WantedLog
+	(*Standing)(nil),              // 61: gavel.v1.Standing
+	(*Rest)(nil),                  // 62: gavel.v1.Rest
+	(*Loss)(nil),                  // 63: gavel.v1.Loss
+	(*Attendance)(nil),            // 64: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 65: gavel.v1.AskDuty
+	(*Auction)(nil),               // 66: gavel.v1.Auction
+	(*ValueStep)(nil),             // 67: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 68: gavel.v1.Lease
+	(*Upload)(nil),                // 69: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 70: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 71: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 72: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 73: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 74: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 75: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 76: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 77: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 78: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 79: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 80: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 81: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 82: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 83: gavel.v1.Attestation
+	(*Image)(nil),                 // 84: gavel.v1.Image
+	(*ImageLayer)(nil),            // 85: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 86: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 87: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 88: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 89: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 90: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 91: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 92: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 93: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 94: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 95: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 96: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 97: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 98: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 99: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 100: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 101: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 102: gavel.v1.ArchivedResponse
+	nil,                           // 103: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 104: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 105: gavel.v1.RowChecks.Row
+	nil,                           // 106: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 107: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 108: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,   // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10,  // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	18,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	102, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	103, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14,  // 4: gavel.v1.PoolsRequest.departure:type_name -> gavel.v1.Departure
 	17,  // 5: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	15,  // 6: gavel.v1.PoolsResponse.forecast:type_name -> gavel.v1.DepartureForecast
 	13,  // 7: gavel.v1.PoolsResponse.obstacle:type_name -> gavel.v1.Obstacle
 	10,  // 8: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	103, // 9: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	30,  // 10: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	31,  // 11: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	29,  // 12: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	27,  // 13: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	28,  // 14: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	26,  // 15: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	25,  // 16: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	11,  // 17: gavel.v1.Build.size:type_name -> gavel.v1.Size
-	24,  // 18: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
-	23,  // 19: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	107, // 20: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	66,  // 21: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	104, // 22: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	22,  // 23: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	38,  // 24: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	36,  // 25: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
-	37,  // 26: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
-	43,  // 27: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	44,  // 28: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	50,  // 29: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	48,  // 30: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
-	47,  // 31: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
-	37,  // 32: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
-	105, // 33: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	106, // 34: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	54,  // 35: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	53,  // 36: gavel.v1.WorkersResponse.invitations:type_name -> gavel.v1.ReusableInvitation
-	56,  // 37: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	62,  // 38: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	55,  // 39: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	61,  // 40: gavel.v1.Worker.rest:type_name -> gavel.v1.Rest
-	55,  // 41: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	65,  // 42: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	67,  // 43: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	68,  // 44: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	64,  // 45: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	63,  // 46: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	55,  // 47: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	60,  // 48: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	59,  // 49: gavel.v1.Assignments.logs:type_name -> gavel.v1.WantedLog
-	62,  // 50: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	61,  // 51: gavel.v1.Standing.rest:type_name -> gavel.v1.Rest
-	66,  // 52: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11,  // 53: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11,  // 54: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	82,  // 55: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	84,  // 56: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	84,  // 57: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	83,  // 58: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	83,  // 59: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	96,  // 60: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,   // 61: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	55,  // 62: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,   // 63: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	19,  // 64: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	21,  // 65: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	21,  // 66: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	32,  // 67: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	34,  // 68: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	45,  // 69: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	51,  // 70: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12,  // 71: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	57,  // 72: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	69,  // 73: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	73,  // 74: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	75,  // 75: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	77,  // 76: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	71,  // 77: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	39,  // 78: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	41,  // 79: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	21,  // 80: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	85,  // 81: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	86,  // 82: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	88,  // 83: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	90,  // 84: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	92,  // 85: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	94,  // 86: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	97,  // 87: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	99,  // 88: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	79,  // 89: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	49,  // 90: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	21,  // 91: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,   // 92: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,   // 93: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,   // 94: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,   // 95: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	20,  // 96: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	22,  // 97: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	22,  // 98: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	33,  // 99: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	35,  // 100: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	46,  // 101: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	52,  // 102: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	16,  // 103: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	58,  // 104: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	70,  // 105: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	74,  // 106: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	76,  // 107: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	78,  // 108: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	72,  // 109: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	40,  // 110: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	42,  // 111: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	81,  // 112: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	83,  // 113: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	87,  // 114: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	89,  // 115: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	91,  // 116: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	93,  // 117: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	95,  // 118: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	98,  // 119: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	100, // 120: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	80,  // 121: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	50,  // 122: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	101, // 123: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,   // 124: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,   // 125: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,   // 126: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	95,  // [95:127] is the sub-list for method output_type
-	63,  // [63:95] is the sub-list for method input_type
-	63,  // [63:63] is the sub-list for extension type_name
-	63,  // [63:63] is the sub-list for extension extendee
-	0,   // [0:63] is the sub-list for field type_name
+	104, // 9: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	20,  // 10: gavel.v1.SendRequest.purpose:type_name -> gavel.v1.Purpose
+	31,  // 11: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	32,  // 12: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	30,  // 13: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	28,  // 14: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	29,  // 15: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	27,  // 16: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	26,  // 17: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	11,  // 18: gavel.v1.Build.size:type_name -> gavel.v1.Size
+	25,  // 19: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
+	24,  // 20: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
+	108, // 21: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	67,  // 22: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	105, // 23: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	23,  // 24: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	39,  // 25: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	37,  // 26: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
+	38,  // 27: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
+	44,  // 28: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	45,  // 29: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	51,  // 30: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	49,  // 31: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
+	48,  // 32: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
+	38,  // 33: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
+	106, // 34: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	107, // 35: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	55,  // 36: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	54,  // 37: gavel.v1.WorkersResponse.invitations:type_name -> gavel.v1.ReusableInvitation
+	57,  // 38: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	63,  // 39: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	56,  // 40: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	62,  // 41: gavel.v1.Worker.rest:type_name -> gavel.v1.Rest
+	56,  // 42: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	66,  // 43: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	68,  // 44: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	69,  // 45: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	65,  // 46: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	64,  // 47: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	56,  // 48: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	61,  // 49: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	60,  // 50: gavel.v1.Assignments.logs:type_name -> gavel.v1.WantedLog
+	63,  // 51: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	62,  // 52: gavel.v1.Standing.rest:type_name -> gavel.v1.Rest
+	67,  // 53: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11,  // 54: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11,  // 55: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	83,  // 56: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	85,  // 57: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	85,  // 58: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	84,  // 59: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	84,  // 60: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	97,  // 61: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,   // 62: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	56,  // 63: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,   // 64: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	19,  // 65: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	22,  // 66: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	22,  // 67: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	33,  // 68: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	35,  // 69: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	46,  // 70: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	52,  // 71: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12,  // 72: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	58,  // 73: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	70,  // 74: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	74,  // 75: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	76,  // 76: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	78,  // 77: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	72,  // 78: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	40,  // 79: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	42,  // 80: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	22,  // 81: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	86,  // 82: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	87,  // 83: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	89,  // 84: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	91,  // 85: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	93,  // 86: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	95,  // 87: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	98,  // 88: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	100, // 89: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	80,  // 90: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	50,  // 91: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	22,  // 92: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,   // 93: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,   // 94: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,   // 95: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,   // 96: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	21,  // 97: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	23,  // 98: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	23,  // 99: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	34,  // 100: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	36,  // 101: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	47,  // 102: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	53,  // 103: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	16,  // 104: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	59,  // 105: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	71,  // 106: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	75,  // 107: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	77,  // 108: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	79,  // 109: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	73,  // 110: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	41,  // 111: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	43,  // 112: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	82,  // 113: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	84,  // 114: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	88,  // 115: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	90,  // 116: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	92,  // 117: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	94,  // 118: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	96,  // 119: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	99,  // 120: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	101, // 121: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	81,  // 122: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	51,  // 123: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	102, // 124: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,   // 125: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,   // 126: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,   // 127: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	96,  // [96:128] is the sub-list for method output_type
+	64,  // [64:96] is the sub-list for method input_type
+	64,  // [64:64] is the sub-list for extension type_name
+	64,  // [64:64] is the sub-list for extension extendee
+	0,   // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -9974,15 +10050,15 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_draw_proto_init()
-	file_gavel_v1_gavel_proto_msgTypes[28].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[63].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[29].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[64].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   106,
+			NumMessages:   107,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -90,6 +90,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 		if err != nil {
 			return err
 		}
+		order.Purpose = purposeOf(ctx, order)
 		session, err := connect.AsJob(ctx, term, f.Farm, f.Key)
 		if err != nil {
 			return err

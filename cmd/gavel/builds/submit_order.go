@@ -1,18 +1,23 @@
 package builds
 
 import (
+	"cmp"
+	"context"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"gavel/api"
 	reapi "gavel/api/action"
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/display"
 	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/upload"
@@ -94,4 +99,22 @@ func (f *SubmitFlags) misplacedVary(args []string, dash int) error {
 		return cli.Usage("--vary takes its value after an equals sign, as in --vary=hostname. The value is also wrong: %w", unknown)
 	}
 	return cli.Usage("--vary takes its value after an equals sign: write --vary=%s", args[0])
+}
+
+// purposeOf returns the project and commit of an order, for the account's statement. They are those of --source, or else
+// those that gavel run would name in the order's directory. A directory outside a project and a repository has neither.
+func purposeOf(ctx context.Context, o *client.Order) api.Purpose {
+	if repository, commit, err := attest.ParseSource(o.Action.Source); err == nil {
+		return api.Purpose{Project: display.ProjectOf(repository), Commit: commit}
+	}
+	top := gitcheckout.Top(o.Dir)
+	if file, err := jobfile.Find(o.Dir); err == nil {
+		top = jobfile.Top(file)
+	}
+	abs, err := filepath.Abs(top)
+	if top == "" || err != nil {
+		return api.Purpose{}
+	}
+	head := gitcheckout.ReadHead(ctx, abs)
+	return api.Purpose{Project: cmp.Or(head.Repository, filepath.Base(abs)), Commit: head.Commit}
 }

@@ -195,12 +195,12 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 	r.ID = buildevents.JobsPrefix + rand.Text()
 	r.openNotes(ctx)
 	defer r.CloseNotes(ctx)
-	of := r.readSubject(ctx)
+	r.of = r.readSubject(ctx)
 	r.Schedule(ctx, r.atOnce, r)
 	if r.session != nil {
 		r.farm = r.session.Farm()
 	}
-	r.sendJobNames(ctx, of)
+	r.sendJobNames(ctx, r.of)
 	return r.finish(ctx)
 }
 

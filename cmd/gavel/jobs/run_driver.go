@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"gavel/api"
 	"gavel/api/client"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
@@ -32,6 +33,7 @@ type run struct {
 	brief   bool                // a terminal gets the jobs' output and an ending
 	noted   string              // ID, once the farm knows the run
 	top     string              // the project's directory; empty if the run keeps no notes
+	of      subject             // read before the first job begins
 	said    sync.Map            // the notes that were shown; jobs of one directory have the same
 }
 
@@ -81,6 +83,7 @@ func (r *run) Build(ctx context.Context, t *jobrun.Task, index int) {
 			return cli.Refused(err)
 		}
 		order.Journal = r.Journal(t)
+		order.Purpose = api.Purpose{Project: r.of.project, Job: t.Name, Commit: r.of.commit}
 		t.Report, err = new(builds.SubmitFlags).Build(ctx, term, t.Farm, order, r.stream(t))
 		return err
 	}

@@ -79,6 +79,9 @@ func Open(ctx context.Context, dir string) (*Checkout, error) {
 // InWorkTree reports whether dir or a directory above it has a .git.
 func InWorkTree(dir string) bool { return workTree(dir) != "" }
 
+// Top returns the top directory of the work tree that dir lies in, or "".
+func Top(dir string) string { return workTree(dir) }
+
 // workTree returns the real path of the nearest directory with a .git, or "".
 func workTree(dir string) string {
 	dir, err := filepath.Abs(dir)

@@ -35,4 +35,7 @@ const (
 	// Builds is the index with which the farm's web pages search for builds in the transparency log. Package
 	// coordinator/buildindex owns it.
 	Builds Table = 30
+
+	// Purposes has the project, job and commit of builds. Package coordinator/ciruns owns the table.
+	Purposes Table = 31
 )

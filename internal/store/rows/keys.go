@@ -1,8 +1,8 @@
 // Package rows defines how a coordinator's small records are encoded in the store's key-value engine.
 //
 // One table says which account may read which blob (grants), and one translates between BLAKE3 and SHA-256 digests.
-// Three more hold the action cache, the files pushed through the Remote Asset API, and the cache hits of CI jobs. The
-// package does not interpret the contents of these three.
+// Four more hold the action cache, the files pushed through the Remote Asset API, the cache hits of CI jobs and the
+// purposes of builds. The package does not interpret the contents of these four.
 //
 // Every row has a time, by which Table.Sweep removes old rows. A sweep never removes a row that was written while it
 // ran.
@@ -91,11 +91,12 @@ type Form []string
 
 var hash = strings.Repeat("x", 2*sumBytes)
 
-// These are the text patterns of the keys in the tables kv.Actions, kv.Assets and kv.JobHits.
+// These are the text patterns of the keys in the tables kv.Actions, kv.Assets, kv.JobHits and kv.Purposes.
 var (
 	ActionKeys = Form{hash, hash + "-" + hash}
 	AssetKeys  = Form{hash + "/xx/" + hash}
 	HitKeys    = Form{"xx/" + hash + "." + hash[:16]}
+	BuildKeys  = Form{hash}
 )
 
 // Parse converts a key from text to bytes, and reports whether the text matches one of the patterns.
