@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -50,6 +51,9 @@ func StatementCommand() *cobra.Command {
   gavel statement --month 2026-12 --account alice --key farm/keys/admin
   gavel verify invoice-2026-12.json statement-2026-12.csv
 
+A build's line has its outcome, project, job and commit. Only the account that
+paid and the admin get these three names.
+
 On a private farm the statement has the core-seconds of every account and team.
 Months are in UTC. All numbers come from an audit of the month's part of the
 log. It begins at a state that the log's checkpoint vouches for, else at your
@@ -80,6 +84,8 @@ type statementReport struct {
 	// ReplayedFrom is the point in the log at which the audit began.
 	ReplayedFrom *audit.Start `json:"replayed_from"`
 	Warnings     []string     `json:"warnings"`
+	// Projects has the builds and their cost by account and project.
+	Projects []statement.Project `json:"projects"`
 }
 
 func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
@@ -109,15 +115,20 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 	if err != nil {
 		return err
 	}
-	v, lines, err := books.Close()
+	v, _, err := books.Close()
 	if err != nil {
 		return cli.Refused(err)
 	}
+	purposes, err := f.Purposes(ctx, books.Builds())
+	if err != nil {
+		audited.Warnings = append(audited.Warnings, "the statement names no project, job or commit: "+refusal.Plain(err).Error())
+	}
+	lines := books.Name(purposes)
 	signed, err := v.Sign(lines, own, f.Signer().Sign)
 	if err != nil {
 		return cli.Refused(err)
 	}
-	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json"), audited.Start, audited.Warnings}
+	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json"), audited.Start, audited.Warnings, books.Projects(purposes)}
 	// Both files are written before either is renamed, so that a full disk leaves no statement without its invoice.
 	file := durable.File{Temp: ".statement-*", Mode: durable.Ordinary}
 	err = file.Stream(r.InvoiceFile, func(invoice io.Writer) error {
@@ -133,6 +144,7 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 		return t.JSON(r)
 	}
 	printInvoice(t, v)
+	printProjects(t, r.Projects)
 	for _, w := range r.Warnings {
 		t.Say("warning: %s", w)
 	}
@@ -262,4 +274,21 @@ func printInvoice(t *cli.Terminal, v *statement.Invoice) {
 		t.Print("")
 		_ = lines.Print(t)
 	}
+}
+
+// printProjects prints the cost by project, if any build names one.
+func printProjects(t *cli.Terminal, projects []statement.Project) {
+	if !slices.ContainsFunc(projects, func(p statement.Project) bool { return p.Name != "" }) {
+		return
+	}
+	table := ui.NewTable("account", "project", "builds")
+	if slices.ContainsFunc(projects, func(p statement.Project) bool { return p.Cost != 0 }) {
+		table.Columns = append(table.Columns, ui.Column{Title: "cost"})
+	}
+	for _, p := range projects {
+		row := []any{p.Account, cli.Visible(cmp.Or(p.Name, "(none)")), p.Builds, p.Cost}
+		table.Row(row[:len(table.Columns)]...)
+	}
+	t.Print("")
+	_ = table.Print(t) // a closed pipe loses only the table
 }

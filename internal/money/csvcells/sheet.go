@@ -3,7 +3,10 @@
 // business: callers write them as they are.
 package csvcells
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // converted matches text that a spreadsheet may interpret as a formula, a number, a date or a boolean: any text that
 // does not begin with a letter, and a few words.
@@ -34,3 +37,6 @@ func Text(s string) string {
 
 // WithoutInnerMarks turns a result of Text into the cell that earlier releases wrote. They marked only a text's start.
 func WithoutInnerMarks(cell string) string { return innerMark.ReplaceAllString(cell, "$1$2") }
+
+// Plain is the reverse of Text.
+func Plain(cell string) string { return WithoutInnerMarks(strings.TrimPrefix(cell, "'")) }

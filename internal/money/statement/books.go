@@ -35,6 +35,7 @@ type Books struct {
 	text   bytes.Buffer
 	csv    *csv.Writer
 	err    error
+	bought []boughtBuild // in the order of their lines
 
 	state   *raftfsm.State // after the newest entry, also one beyond through
 	invoice Invoice        // its fields about the log, as of the last entry that counts
@@ -165,7 +166,12 @@ func (b *Books) add(s *raftfsm.State, l *line, at time.Time) (err error) {
 	if b.text.Len() > MaxBytes {
 		return fmt.Errorf("the statement is larger than %d MiB: ask for fewer accounts", MaxBytes>>20)
 	}
-	return l.write(b.csv, s, at, team)
+	if err := l.write(b.csv, s, at, team); err != nil || l.kind != kindBuild {
+		return err
+	}
+	b.csv.Flush()
+	b.bought = append(b.bought, boughtBuild{id: l.build, account: sum, cost: -l.amount, lineEnd: b.text.Len()})
+	return nil
 }
 
 // addUsage adds a build to the usage totals of its account and of its requester's team. It returns the team's name, or ""
@@ -197,7 +203,7 @@ func (b *Books) Covers(index uint64) bool {
 	return b.invoice.Entry >= index || b.month.Compare(b.invoice.Until) > 0
 }
 
-// Close returns the invoice, without an issuer, and its lines as CSV.
+// Close returns the invoice, without an issuer, and its lines as CSV. The lines name no project, job or commit; see Name.
 func (b *Books) Close() (*Invoice, []byte, error) {
 	b.csv.Flush()
 	if b.err != nil {

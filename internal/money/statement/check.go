@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"gavel/internal/base/shortid"
@@ -104,8 +103,13 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	if lines, err = userinput.Text(lines); err != nil {
 		return nil, fmt.Errorf("reading the statement: %w", err)
 	}
-	if bytes.HasPrefix(slices.Concat(lines, []byte("\n")), []byte(strings.Join(header[:releasedColumns], ",")+"\n")) {
-		wantLines = newColumns.ReplaceAll(wantLines, nil) // an earlier release has written the statement
+	switch {
+	case hasColumns(lines, firstColumns): // an earlier release has written the statement
+		wantLines = cutColumns(wantLines, firstColumns)
+	case hasColumns(lines, meteredColumns):
+		wantLines = cutColumns(wantLines, meteredColumns)
+	default:
+		wantLines = c.books.Name(purposesIn(lines)) // the log has no purposes, so only the issuer's signature covers them
 	}
 	if err := firstDifference("the statement", lines, wantLines); err != nil {
 		if wantLines = withoutInnerMarks(wantLines); firstDifference("the statement", lines, wantLines) != nil {
@@ -123,9 +127,16 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	return &Checked{Issuer: c.books.state.Name(c.issuer), Key: c.key, Later: c.books.later}, nil
 }
 
-// newColumns matches the trailing columns of a CSV line that earlier releases did not write. None of these columns
-// contains a comma.
-var newColumns = regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-releasedColumns))
+// hasColumns reports whether a statement has exactly the first n columns.
+func hasColumns(lines []byte, n int) bool {
+	first, _, _ := bytes.Cut(lines, []byte("\n"))
+	return string(first) == strings.Join(header[:n], ",")
+}
+
+// cutColumns returns the first n columns of lines that name no purpose. None of the later columns contains a comma.
+func cutColumns(lines []byte, n int) []byte {
+	return regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-n)).ReplaceAll(lines, nil)
+}
 
 // withoutInnerMarks returns the lines of a statement as an earlier release wrote them.
 func withoutInnerMarks(lines []byte) []byte {

@@ -5,8 +5,10 @@ import (
 	"encoding/csv"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
+	"gavel/api"
 	"gavel/internal/money/csvcells"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -25,6 +27,7 @@ type line struct {
 	coreMillis, rebuildMillis int64
 	amount                    escrow.Credits // below 0 if the account paid
 	meter                     *meter         // nil unless the line pays for runs in a rate pool
+	outcome                   string         // only in a requester's line for a build
 }
 
 // lineKey identifies a statement line within one log entry. Movements with the same key are added up in one line.
@@ -43,10 +46,16 @@ const kindPrice = "price"
 var header = []string{
 	"time", "account", "team", "kind", "other", "build", "pool", "reference", "core_seconds", "rebuild_core_seconds", "credits",
 	"cores", "fixed_seconds", "rate", "runs", "paid_seconds", "rebuild_rate", "rebuild_runs", "rebuild_paid_seconds", "other_credits",
+	"outcome", "project", "job", "commit",
 }
 
-// releasedColumns is how many columns the statements of earlier releases have.
-const releasedColumns = 11
+// Releases only add columns at the end. The first statements had firstColumns columns, and those of release 0.8 had
+// meteredColumns. The log decides the first loggedColumns. The remaining columns are the buyer's own words.
+const (
+	firstColumns   = 11
+	meteredColumns = 20
+	loggedColumns  = 21
+)
 
 func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string) error {
 	var other, id string
@@ -56,10 +65,10 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 	if l.build != (raftfsm.ID{}) {
 		id = hex.EncodeToString(l.build[:])
 	}
-	return w.Write(append([]string{
+	return w.Write(slices.Concat([]string{
 		at.Format(time.RFC3339), csvcells.Text(s.Name(l.account)), csvcells.Text(team), l.kind, csvcells.Text(other), id, csvcells.Text(l.pool), csvcells.Text(l.reference),
 		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
-	}, l.meter.columns(l.amount)...))
+	}, l.meter.columns(l.amount), []string{l.outcome}, purposeCells(api.Purpose{})))
 }
 
 // Seconds writes milliseconds as seconds with three decimals.
@@ -105,6 +114,7 @@ func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
 		}
 		e.addCoreTime(&t.Build, o.ownerOf(s, t.Build.Requester))
 		e.addMeters(&t, o.ownerOf(s, t.Build.Requester))
+		e.line(lineKey{account: o.ownerOf(s, t.Build.Requester), build: t.Build.ID, kind: kindBuild}).outcome = outcomeOf(&t)
 		delete(o, build.EscrowID(raw.Build))
 	}
 	for _, l := range e.all {
@@ -170,4 +180,28 @@ func coreMillis(b *build.Build, a *build.Attempt) int64 {
 	o := &a.Opening
 	took := cmp.Or(int64(o.Work.Millis), max(0, o.FinishedWallMillis-o.StartedWallMillis))
 	return min(took, b.Terms.TimeoutMillis) * int64(cmp.Or(b.Terms.Size.CPUMillis, 1000)) / 1000
+}
+
+// outcomeOf returns how a settled build ended. Signed statements contain these words, so a change breaks their check.
+func outcomeOf(t *build.Transcript) string {
+	b := &t.Build
+	agreeing := b.Agreeing()
+	switch {
+	case b.Stopped(&t.Pool):
+		return "stopped"
+	case b.Verdict == build.Failed:
+		return "no-result" // "failed" says that the command has failed
+	case b.Contest != nil || len(agreeing) == 0:
+		return b.Verdict.String()
+	}
+	result := &b.Attempts[agreeing[0]].Opening
+	switch {
+	case result.Summary.Status != build.StatusExited || result.Summary.ExitCode != 0:
+		return "failed"
+	case b.Verdict != build.Agreed && b.Verdict != build.Judged && b.Verdict != build.Unsampled:
+		return b.Verdict.String()
+	case len(result.Rows) > 0:
+		return "ended" // the log does not say whether the actions of a shift have passed
+	}
+	return "passed"
 }

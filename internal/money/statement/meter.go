@@ -31,7 +31,7 @@ func (r *runs) add(more runs) {
 // pay for time.
 func (m *meter) columns(amount escrow.Credits) []string {
 	if m == nil {
-		return make([]string, len(header)-releasedColumns)
+		return make([]string, meteredColumns-firstColumns)
 	}
 	out := []string{Seconds(m.cpuMillis), Seconds(m.fixedMillis)}
 	for _, r := range []runs{m.own, m.rebuilds} {

@@ -1,6 +1,7 @@
 // Package statement computes the monthly statements of a farm's accounts, as CSV and as a signed invoice. It only
-// replays the farm's log and never asks a coordinator, so anybody who has the log computes the same lines. An account's
-// opening balance plus its lines equals its closing balance exactly.
+// replays the farm's log and never asks a coordinator, so anybody who has the log computes the same lines. Only the
+// project, job and commit of a build come from the caller. An account's opening balance plus its lines
+// equals its closing balance exactly.
 package statement
 
 import (

@@ -161,19 +161,29 @@ func TestCheck(t *testing.T) {
 	w := must(world())
 	signed, lines := issue(whole, nil)
 	early, earlyLines := issue(len(w.Entries)/2+1, nil)
-	dearer, dearerLines := issue(whole, func(_ *Invoice, lines []byte) []byte { return slices.Concat(bytes.TrimSpace(lines), []byte("1\n")) })
+	dearer, dearerLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
+		rows := must(csv.NewReader(bytes.NewReader(lines)).ReadAll())
+		rows[len(rows)-1][10] += "1"
+		var out bytes.Buffer
+		_ = csv.NewWriter(&out).WriteAll(rows)
+		return out.Bytes()
+	})
 	shorter, shorterLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
 		return lines[:bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1]
 	})
-	released, releasedLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
-		var out bytes.Buffer
-		w := csv.NewWriter(&out)
-		for _, row := range must(csv.NewReader(bytes.NewReader(lines)).ReadAll()) {
-			_ = w.Write(row[:11])
-		}
-		w.Flush()
-		return out.Bytes()
-	})
+	withColumns := func(n int) (signed, lines []byte) {
+		return issue(whole, func(_ *Invoice, lines []byte) []byte {
+			var out bytes.Buffer
+			w := csv.NewWriter(&out)
+			for _, row := range must(csv.NewReader(bytes.NewReader(lines)).ReadAll()) {
+				_ = w.Write(row[:n])
+			}
+			w.Flush()
+			return out.Bytes()
+		})
+	}
+	released, releasedLines := withColumns(11)
+	metered, meteredLines := withColumns(20)
 	summed, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Accounts[0].Cost++; return lines })
 	future, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Entry++; return lines })
 	forged := must(must(Read(signed)).Invoice.Sign(lines, w.Admin.ID, w.Requesters[1].Sign))
@@ -193,6 +203,7 @@ func TestCheck(t *testing.T) {
 		{"as written", signed, lines, "", false},
 		{"saved on Windows", windows(indented.Bytes()), windows(lines), "", false},
 		{"with the columns of an earlier release", released, releasedLines, "", false},
+		{"with the columns of release 0.8", metered, meteredLines, "", false},
 		{"with columns removed after signing", signed, releasedLines, "sha256", false},
 		{"made within the month", early, earlyLines, "", true},
 		{"a line that was changed after signing", signed, dearerLines, "of the statement is", false},

@@ -12,9 +12,11 @@ import (
 	"reflect"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	"gavel/api"
 	"gavel/internal/proof/monthstate"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/faults"
@@ -75,6 +77,7 @@ func year(t testing.TB, daysApart, buildsADay int) *farm {
 
 // made is a statement and its cost.
 type made struct {
+	books          *Books
 	invoice        *Invoice
 	lines          []byte
 	report         *audit.Report
@@ -95,6 +98,7 @@ func (f *farm) statement(t testing.TB, month int, states tlog.Source, last audit
 	if m.invoice, m.lines, err = b.Close(); err != nil || !m.report.Clean() {
 		t.Fatal(err, m.report.Deviations)
 	}
+	m.books = b
 	m.files = files.Load()
 	return m
 }
@@ -152,6 +156,31 @@ func BenchmarkStatement(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkStatementOfABusyMonth reports the processor time for each build of the month, which must not grow with their number.
+func BenchmarkStatementOfABusyMonth(b *testing.B) {
+	for _, builds := range []int{100, 10_000} {
+		b.Run(fmt.Sprint(builds), func(b *testing.B) {
+			f := newFarm(b, slices.Repeat([]time.Time{day(1, 1)}, builds)...)
+			before := processorTime()
+			for b.Loop() {
+				books, purposes := f.statement(b, 1, f.states, nil).books, map[raftfsm.ID]api.Purpose{}
+				for i, id := range books.Builds() {
+					purposes[id] = oddPurposes[i%len(oddPurposes)]
+				}
+				books.Name(purposes)
+				books.Projects(purposes)
+			}
+			b.ReportMetric(float64((processorTime()-before).Microseconds())/float64(b.N*builds), "µs/build")
+		})
+	}
+}
+
+func processorTime() time.Duration {
+	var u syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func TestWhereAStatementBegins(t *testing.T) {
