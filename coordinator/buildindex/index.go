@@ -1,6 +1,6 @@
-// Package buildindex searches the settled builds of a coordinator's log, and counts them by worker and by hour. It never
-// runs on the path of a build and stores no command. Its rows are derived from the log and bounded in size, and a search
-// reads the log itself wherever a row is missing.
+// Package buildindex searches the settled builds of a coordinator's log, and counts them by worker, hour and project. It
+// never runs on the path of a build and stores no command. Its rows are derived from the log and the builds' purposes, and
+// are bounded in size or age. A search reads the log itself wherever a row is missing.
 package buildindex
 
 import (
@@ -27,10 +27,11 @@ const (
 	entryKey  = 'e' // ‖ item of the log → entry
 	workerKey = 'w' // ‖ worker → Worker
 	hourKey   = 'h' // ‖ hours since 1970 → Totals
+	costKey   = 'c' // ‖ account ‖ months since the year 0 ‖ project → ProjectCost
 )
 
 // layout changes with the encoding of any row. An index of another layout is made again.
-const layout = 4
+const layout = 5
 
 // Config holds the arguments of New.
 type Config struct {
@@ -196,7 +197,7 @@ func (x *Index) loadState(ctx context.Context) (*state, error) {
 // add indexes the next builds of the log in one batch.
 func (x *Index) add(ctx context.Context, s *state, builds []logpublisher.LoggedBuild) error {
 	var b kv.Batch
-	counts := &counts{x, map[build.ID]*Worker{}, map[uint64]*Totals{}}
+	counts := &counts{x, map[build.ID]*Worker{}, map[uint64]*Totals{}, nil}
 	if err := x.makeRoom(ctx, s, &b); err != nil {
 		return err
 	}
@@ -215,6 +216,9 @@ func (x *Index) add(ctx context.Context, s *state, builds []logpublisher.LoggedB
 	for hour, t := range counts.hours {
 		b.Set(kv.Builds, numbered(hourKey, hour), wire.Encode(t))
 	}
+	if err := x.addCosts(ctx, counts.charges, &b); err != nil {
+		return err
+	}
 	b.Set(kv.Builds, []byte{stateKey}, wire.Encode(s))
 	return x.DB.Note(&b)
 }
@@ -224,6 +228,7 @@ type counts struct {
 	*Index
 	workers map[build.ID]*Worker
 	hours   map[uint64]*Totals
+	charges []charge
 }
 
 // derive returns the index entry of a build, and adds the build to the totals of its workers and its hour.
@@ -246,6 +251,7 @@ func (x *Index) derive(ctx context.Context, l logpublisher.LoggedBuild, older ui
 	if err := errors.Join(c.addRuns(l.Item, t, f.Build), c.addRefuted(&t.Build), c.addToHour(l.Item, t, f.Build)); err != nil {
 		return nil, err
 	}
+	c.charges = append(c.charges, x.chargeOf(t))
 	return x.entryOf(ctx, t, f, older)
 }
 
@@ -267,7 +273,7 @@ func (x *Index) makeRoom(ctx context.Context, s *state, b *kv.Batch) error {
 	return nil
 }
 
-// tidy removes the oldest hours and workers.
+// tidy removes the oldest hours, workers and costs.
 func (x *Index) tidy(ctx context.Context) error {
 	workers, err := x.Workers(ctx)
 	if err != nil {
@@ -281,5 +287,5 @@ func (x *Index) tidy(ctx context.Context) error {
 	for _, h := range hours[:max(0, len(hours)-maxHours)] {
 		b.Delete(kv.Builds, numbered(hourKey, hourOf(h.Start.UnixMilli())))
 	}
-	return errors.Join(err, x.DB.Note(&b))
+	return errors.Join(err, x.removeOldCosts(ctx, hours, &b), x.DB.Note(&b))
 }

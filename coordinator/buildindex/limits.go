@@ -16,6 +16,8 @@ const (
 	maxRejections = 50
 	// maxHours bounds the totals of hours. The longest trend is a year.
 	maxHours = 400 * 24
+	// CostMonths is how many months have their costs by project. A statement has those of any month.
+	CostMonths = 24
 
 	// These constants limit the size of a build's index entry, for each action of the build. gramBytesEach limits the bytes
 	// of the filter for text searches, and outputsEach limits the number of output digests. If a build exceeds them, the

@@ -46,6 +46,8 @@ type buildPage struct {
 	LogOf      *buildlog.Run // whose log Log is
 	OtherLogs  buildlog.Runs // a run of each other result
 
+	Tries *tries // nil if the request has only this try
+
 	Auction  *bidChart // nil without an auction
 	Payments *payments // nil in a private pool
 
@@ -79,12 +81,12 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.facts, err = display.ReadOverview(v.Context(), w.blobsFor(v, b), b); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillFailingRun, w.fillLog, w.fillRowOutput, w.fillOutputs, w.fillMarket, w.fillProof} {
+	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillFailingRun, w.fillLog, w.fillRowOutput, w.fillOutputs, w.fillMarket, w.fillTries, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}
 	}
-	return &view{Template: "build", Title: p.Title(), Tab: "Builds", Live: !p.Logged, Data: p}, nil
+	return &view{Template: "build", Title: p.Title(), Tab: "Builds", Live: !p.Logged || p.Tries != nil && p.Tries.Last().State != build.Settled.String(), Data: p}, nil
 }
 
 // fillMarket adds the charts of the bids and the payments to a build's page.

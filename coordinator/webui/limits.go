@@ -85,3 +85,6 @@ const (
 	compareTimeout   = 30 * time.Second
 	maxComparedBytes = 256 << 20
 )
+
+// maxTries bounds the tries on a build's page. A client makes far fewer, but an account can submit a chain of any length.
+const maxTries = 32

@@ -59,6 +59,7 @@ func (w *Window) routes() {
 	w.page("/market", w.marketPage)
 	w.page("/pool/{name}", w.poolPage)
 	w.page("/ledger", w.ledgerPage)
+	w.page("/account", w.accountPage)
 	w.page("/bazel", w.bazelList)
 	w.page("/bazel/{invocation}", w.bazelPage)
 	w.page("/bazel/{invocation}/console", w.consolePage)

@@ -30,7 +30,7 @@ const (
 	Running Outcome = "running"
 	Passed  Outcome = "passed"
 	Failed  Outcome = "failed"
-	// Cancelled is the outcome of an invocation that its user has interrupted.
+	// Cancelled is the outcome of an invocation that its user has interrupted. People also see it for a cancelled build.
 	Cancelled Outcome = "cancelled"
 	// Ended is the outcome if the reader may not read the blobs that distinguish Passed from Failed, such as the results of
 	// a shift.
@@ -84,12 +84,17 @@ type Overview struct {
 	project     string // by the action's source, or else by a note
 	notedCommit string // of the invocation that asked for the build
 	queued      bool
+	cancelled   bool
 }
 
-// Shown returns the outcome for people. A queued build is "waiting" for them, and Running for programs.
+// Shown returns the outcome for people. A queued build is "waiting" for them, and Running for programs. A cancelled
+// build is Cancelled for them, and Failed for programs.
 func (o *Overview) Shown() Outcome {
-	if o.queued && o.Outcome == Running {
+	switch {
+	case o.queued && o.Outcome == Running:
 		return "waiting"
+	case o.cancelled:
+		return Cancelled
 	}
 	return o.Outcome
 }
@@ -121,7 +126,7 @@ func (o *Overview) Line() string {
 // overviewOf returns the part of an Overview that follows from the farm's Build message alone. row selects an action of a
 // shift, or is -1 for the whole build.
 func overviewOf(b *gavelv1.Build, row int) *Overview {
-	o := &Overview{Outcome: Running, Trust: NotCheckedYet, queued: b.State == build.Queued.String()}
+	o := &Overview{Outcome: Running, Trust: NotCheckedYet, queued: b.State == build.Queued.String(), cancelled: b.Verdict == build.Cancelled.String()}
 	if b.Verdict == "" {
 		return o
 	}

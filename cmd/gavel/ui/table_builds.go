@@ -13,7 +13,6 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
-	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
@@ -86,9 +85,6 @@ func (b *BuildCell) outcome() Cell {
 		c.Colour = cli.Red
 	case display.Running:
 		c.Colour = cli.Yellow
-	}
-	if b.Verdict == build.Cancelled.String() {
-		c.Text = b.Verdict
 	}
 	return c
 }

@@ -92,6 +92,7 @@ var served = map[string]string{
 	"GET /login": everybody, "POST /login": accounts, "POST /logout": everybody,
 	"GET /build/{id}/log": "owner", "GET /build/{id}/inputs": "owner", "GET /build/{id}/difference": "owner",
 	"GET /build/{id}/outputs": "owner builder", // the list of files that the builder has uploaded
+	"GET /account":            readers,         // each reader sees its own account
 	"GET /bazel/{invocation}": readers, "GET /bazel/{invocation}/console": readers, "GET /bazel/{invocation}/action/{key}": readers,
 	"GET /build/{id}/attestation/{worker}": "owner coordinator",
 }

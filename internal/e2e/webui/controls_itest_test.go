@@ -57,7 +57,7 @@ func (s *scene) controlsAreNamedAndReached(t *testing.T) {
 			t.Errorf("%s is %d pixels wide on paper of %d", kind, width, paperPixels)
 		}
 	}
-	for _, kind := range []string{"/builds", "/runs", "/workers", "/worker/ID", "/trends", "/market", "/ledger", "/bazel/ID", "/pool/default", "/check", "/build/ID/inputs", "/build/ID/outputs?"} {
+	for _, kind := range []string{"/builds", "/runs", "/workers", "/worker/ID", "/trends", "/market", "/ledger", "/account", "/bazel/ID", "/pool/default", "/check", "/build/ID/inputs", "/build/ID/outputs?"} {
 		if !seen[kind] {
 			t.Errorf("no link leads to %s", kind)
 		}
