@@ -2,6 +2,7 @@ package sim
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -24,7 +25,7 @@ func ranApart(t *testing.T) bool {
 	if longtest.Whole() {
 		limit = "30m"
 	}
-	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", limit, "-here").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", limit, "-here", "-week-rules", fmt.Sprint(*weekRules)).CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Error(err)

@@ -163,7 +163,8 @@ func (r *requester) terms(ctx context.Context, number int) (*build.Terms, error)
 	}
 	if !r.private && r.random.IntN(3) > 0 {
 		t.Pool, t.Reserve = poolMarket, 5*escrow.One
-		t.Budget = t.MinBudget(&r.farm.genesis.Params)
+		spot := &build.Pool{Lane: build.LaneSpot}
+		t.Budget = spot.DefaultBudget(&r.farm.genesis.Params, t, build.Prices{}.SpotRateIn(spot, r.farm.genesis.Rules))
 		switch r.random.IntN(4) {
 		case 0:
 			t.Pool = poolSecond

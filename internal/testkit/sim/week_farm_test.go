@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -25,6 +27,8 @@ import (
 	genuine "gavel/worker"
 )
 
+var weekRules = flag.Uint("week-rules", uint(build.NewestRules), "the rules of the unequal week's farm")
+
 // fleetProcessors are the sizes of the unequal machines. A pool with prices needs six of its nine machines for a size.
 // So it takes builds of up to maxProcessors, also while one machine is drained.
 var fleetProcessors = []int{1, 2, 8, 8, 8, 16, 16, 32, 64}
@@ -47,6 +51,7 @@ type hardware struct {
 	memoryBytes       int64
 	speed             float64 // 1 on the slowest machine
 	rate              escrow.Credits
+	trouble           trouble
 }
 
 // newFleet gives the machines their speeds and rates, in two random orders.
@@ -79,6 +84,7 @@ type chore struct {
 	processors  int
 	memoryBytes int64         // 0 for the default limit
 	work        time.Duration // its time on the slowest machine, with all its processors
+	sources     string        // a directory of inputs, or "" for none
 }
 
 func (c chore) String() string {
@@ -93,10 +99,19 @@ type seller struct {
 	*worker // for its name, key and address
 	hardware
 	noise func() float64 // returns a factor for the work of one run
+	// Closing leave stops the worker's process after its builds. ended is closed when the process has ended.
+	leave, ended chan struct{}
 
-	mu      sync.Mutex    // guards what follows
-	demand  int           // see pace
-	changed chan struct{} // is closed and replaced when demand changes
+	mu      sync.Mutex     // guards what follows
+	demand  int            // see pace
+	changed chan struct{}  // is closed and replaced when demand changes
+	cost    escrow.Credits // of all runs, at the seller's rate
+}
+
+func (s *seller) statedCost() escrow.Credits {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cost
 }
 
 // Roots implements sandbox.Runner.
@@ -119,7 +134,11 @@ func (s *seller) Run(ctx context.Context, spec sandbox.Spec) (sandbox.Result, er
 	if spec.Limits.MemoryBytes > s.memoryBytes {
 		return sandbox.Result{Status: sandbox.OOM, RunNanos: int64(time.Millisecond)}, nil
 	}
+	began := time.Now()
 	result, err := s.compute(ctx, work.Seconds()*s.noise(), spec.Limits)
+	s.mu.Lock()
+	s.cost += s.costOf(int(max(1, spec.Limits.CPUMillis/1000)), cmp.Or(time.Duration(result.RunNanos), time.Since(began)))
+	s.mu.Unlock()
 	if err != nil || result.Status != sandbox.Exited {
 		return result, err
 	}
@@ -203,7 +222,7 @@ func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func(
 	ctx, cancel := context.WithCancel(context.Background())
 	// This source only gives the network its delays. The caller's seed chooses the rest.
 	f := &unequalFarm{world: &world{sites: &sites{simulation: &simulation{random: rand.New(rand.NewPCG(1, 0))}, ctx: ctx}, pool: pool, t: t}}
-	f.open(dir, len(fleet))
+	f.open(dir, fleet)
 	defer func() {
 		cancel()
 		f.running.Wait()
@@ -234,13 +253,19 @@ func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func(
 }
 
 // open founds the farm, and starts its coordinator.
-func (f *unequalFarm) open(dir string, workers int) {
+func (f *unequalFarm) open(dir string, fleet []hardware) {
+	workers := len(fleet)
 	market := workers
 	if f.pool == poolHouse {
 		market = 0
 	}
 	f.farm = must(found(dir, f.random, 1, market, workers-market, 3, func(g *raftfsm.Genesis) {
 		g.Params.LeaseMillis = 600_000 // heartbeats would take most of the test's processor time
+		if slices.ContainsFunc(fleet, func(h hardware) bool { return h.trouble != "" }) {
+			g.Params.LeaseMillis = troubledLease.Milliseconds()
+		}
+		g.Params.MillisPerMB = build.SlowLineMillisPerMB
+		g.Rules = build.Rules(*weekRules)
 	}))
 	f.own = writeFarmDir(f.farm)
 	f.sources = f.newDir()
@@ -266,11 +291,16 @@ func (f *unequalFarm) boot(s *seller) {
 		c.Stake = genuine.Amount(fleetStake)
 		c.Rate = new(genuine.Amount(s.rate))
 	}
+	leave, ended := make(chan struct{}), make(chan struct{})
+	s.leave, s.ended = leave, ended
+	c.Host.Leave = leave
+	c.GraceSeconds = new(3600) // as gavel down, it waits for its builds
 	resize := func(p *genuine.Parts) error {
 		p.Farm = resized{p.Farm, s.processors}
 		return nil
 	}
 	f.running.Go(func() {
+		defer close(ended)
 		if err := genuine.Run(f.ctx, c, genuine.Surroundings{Dial: f.farm.net.dialer(s.host), Runner: s, Replace: resize}); err != nil {
 			f.find("%s ended by itself: %v", s.name, err)
 		}
@@ -284,7 +314,7 @@ func (f *unequalFarm) machineOf(worker build.ID) int {
 
 // order returns the order of a user who raises the default time limit and maximum price for a long command.
 func (f *unequalFarm) order(c chore) *client.Order {
-	o := must(client.NewOrder(f.sources, []string{c.name, c.work.String()}, "out"))
+	o := must(client.NewOrder(cmp.Or(c.sources, f.sources), []string{c.name, c.work.String()}, "out"))
 	o.Pool = f.pool
 	o.Action.TimeoutMillis = max(client.DefaultTimeout, 3*c.work).Milliseconds()
 	o.Action.Limits.MemoryBytes = c.memoryBytes

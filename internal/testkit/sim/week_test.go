@@ -39,6 +39,8 @@ func TestUnequalWeek(t *testing.T) {
 				w := playWeek(t, dir, seed, pool)
 				t.Logf("%s pool: %v", laneOfPool[pool], w)
 				w.check(t)
+				w.checkBursts(t)
+				w.checkPay(t)
 			})
 		})
 	}
@@ -89,39 +91,51 @@ type week struct {
 	longestWait                     time.Duration // for a builder
 	// These lists have the time of each burst: in the farm, with the naive scheduler, and with that scheduler's worst luck.
 	took, naive, unlucky []time.Duration
+	pay                  payroll
+	// These fields are of a week with troubles. The slow seller's fines are not in the list fined.
+	mishaps         []mishaps // by day
+	stopsInMidBuild int
+}
+
+func newUnplayedWeek(fleet []hardware, lots *rand.Rand) *week {
+	return &week{fleet: fleet, lots: lots, suspended: map[string]bool{}, pay: payroll{earned: map[*seller]escrow.Credits{}, losses: map[string]int{}}}
 }
 
 func playWeek(t *testing.T, dir string, seed uint64, pool string) *week {
 	random := rand.New(rand.NewPCG(seed, 0))
-	w := &week{fleet: newFleet(random), lots: rand.New(rand.NewPCG(seed, 1)), suspended: map[string]bool{}}
+	w := newUnplayedWeek(newFleet(random), rand.New(rand.NewPCG(seed, 1)))
 	inUnequalFarm(t, dir, pool, w.fleet, func() float64 { return 1 }, func(f *unequalFarm) {
 		w.unequalFarm = f
 		for _, day := range newWeek(random) {
 			w.play(day)
 		}
 		w.askTooMuch()
-		for _, s := range f.sellers {
-			if pool != poolHouse {
-				f.read(func(state *raftfsm.State) { w.lostStake += fleetStake - state.WholeStake(s.signer.ID) })
-			}
-		}
+		w.countLostStake()
 	})
 	return w
 }
 
-// play submits a burst from all accounts in turn, and compares its time with the naive scheduler's.
-func (w *week) play(day burst) {
-	began := time.Now()
-	var draining, building sync.WaitGroup
-	draining.Go(func() {
-		name := w.sellers[day.drained.machine].name
-		time.Sleep(day.drained.from)
-		w.mustRun("worker", "drain", name, "--detach", "--key", w.keyOf(name))
-		time.Sleep(day.drained.until - time.Since(began))
-		w.mustRun("worker", "drain", name, "--undo", "--key", w.keyOf(name))
-	})
+// countLostStake adds up the stake that the sellers have lost so far, without that of the slow one.
+func (w *week) countLostStake() {
+	w.lostStake = 0
+	for _, s := range w.sellers {
+		if w.pool != poolHouse && s.trouble != tooSlow {
+			w.read(func(state *raftfsm.State) {
+				lost := fleetStake - state.WholeStake(s.signer.ID)
+				if lost != 0 {
+					w.t.Logf("after %d orders, %s%s has lost %v credits of stake", w.orders, s.name, s.trouble.suffix(), lost)
+				}
+				w.lostStake += lost
+			})
+		}
+	}
+}
+
+// submit orders builds from all accounts in turn, and waits for their ends.
+func (w *week) submit(chores []chore) []*errand {
+	var building sync.WaitGroup
 	var errands []*errand
-	for i, c := range day.chores {
+	for i, c := range chores {
 		e := &errand{chore: c, arrives: time.Duration(i) * submitEvery}
 		errands = append(errands, e)
 		building.Go(func() {
@@ -134,6 +148,21 @@ func (w *week) play(day burst) {
 		})
 	}
 	building.Wait()
+	return errands
+}
+
+// play submits a burst, and compares its time with the naive scheduler's.
+func (w *week) play(day burst) {
+	began := time.Now()
+	var draining sync.WaitGroup
+	draining.Go(func() {
+		name := w.sellers[day.drained.machine].name
+		time.Sleep(day.drained.from)
+		w.mustRun("worker", "drain", name, "--detach", "--key", w.keyOf(name))
+		time.Sleep(day.drained.until - time.Since(began))
+		w.mustRun("worker", "drain", name, "--undo", "--key", w.keyOf(name))
+	})
+	errands := w.submit(day.chores)
 	w.took = append(w.took, time.Since(began))
 	draining.Wait()
 	time.Sleep(30 * time.Second) // the drained machine states its rate again
@@ -176,6 +205,7 @@ func (w *week) build(account int, e *errand) error {
 		for _, view := range settled {
 			b, _ := state.Build(build.ID(view.Id))
 			w.count(e.chore, view, b)
+			w.countPay(e.chore, b)
 			w.noteMachines(e, b)
 		}
 		for _, s := range w.sellers {
@@ -194,16 +224,19 @@ func (w *week) count(c chore, view *gavelv1.Build, b *build.Build) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		s := w.sellers[w.machineOf(a.Worker)]
-		runs = append(runs, fmt.Sprintf("%v run on %d processors of speed %.1f: %v, %v after %v", a.Round, s.processors, s.speed, a.State, a.Opening.Summary.Status,
+		runs = append(runs, fmt.Sprintf("%v run of %s on %d processors of speed %.1f: %v, %v after %v", a.Round, s.name, s.processors, s.speed, a.State, a.Opening.Summary.Status,
 			time.Duration(max(0, a.CommittedAt-a.StartedAt))*time.Millisecond))
 		paid := slices.ContainsFunc(b.Transfers, func(t build.Transfer) bool { return t.To == a.Worker && t.Amount > 0 })
 		lacking = lacking || s.processors < c.processors && paid && display.Cost(view) > 0
 		slashed = slashed || a.Slashed
 	}
 	line := fmt.Sprintf("%v, %v (%s)", c, b.Verdict, strings.Join(runs, "; "))
-	for _, t := range b.Transfers {
-		if w.machineOf(t.From) >= 0 && t.To != t.From && t.Amount != 0 {
-			w.fined = append(w.fined, line)
+	for m, s := range w.sellers {
+		fined := slices.ContainsFunc(b.Transfers, func(t build.Transfer) bool { return w.machineOf(t.From) == m && t.To != t.From && t.Amount != 0 })
+		if s.trouble == tooSlow {
+			w.countMishaps(s, b, fined)
+		} else if fined {
+			w.fined = append(w.fined, s.name+s.trouble.suffix()+" in "+line)
 		}
 	}
 	if slashed {
@@ -246,12 +279,15 @@ func totalTime(times []time.Duration) (sum time.Duration) {
 	return sum.Round(time.Second)
 }
 
-func (w *week) String() string {
+func (w *week) outcomes() string {
 	return fmt.Sprintf("%d orders, %d without a result, %d stopped and sent again; %d fines, %d builds with a slash, %v credits of stake lost, "+
-		"%d workers suspended; %d builds paid for processors that a machine lacked; longest wait for a builder %v; "+
-		"the bursts take %v, and %v with the naive scheduler (%v with its worst luck); ratios %.2f",
-		w.orders, len(w.failed), w.stopped, len(w.fined), len(w.slashed), w.lostStake, len(w.suspended), len(w.lacking), w.longestWait.Round(time.Second),
-		totalTime(w.took), totalTime(w.naive), totalTime(w.unlucky), w.ratios())
+		"%d workers suspended; %d builds paid for processors that a machine lacked; longest wait for a builder %v",
+		w.orders, len(w.failed), w.stopped, len(w.fined), len(w.slashed), w.lostStake, len(w.suspended), len(w.lacking), w.longestWait.Round(time.Second))
+}
+
+func (w *week) String() string {
+	return fmt.Sprintf("%s; the bursts take %v, and %v with the naive scheduler (%v with its worst luck); ratios %.2f",
+		w.outcomes(), totalTime(w.took), totalTime(w.naive), totalTime(w.unlucky), w.ratios())
 }
 
 func (w *week) check(t *testing.T) {
@@ -265,7 +301,6 @@ func (w *week) check(t *testing.T) {
 	if w.lostStake != 0 || len(w.suspended) > 0 {
 		t.Errorf("honest workers have lost %v credits of stake, and these were suspended: %v", w.lostStake, w.suspended)
 	}
-	w.checkBursts(t)
 }
 
 // checkBursts holds the bursts to maxBurstRatio. One burst can miss it by luck, because neither scheduler looks at speed
