@@ -134,6 +134,17 @@ func (f *Farm) Frozen(do func()) {
 	do()
 }
 
+// ChangeLeader suspends the leader until another coordinator leads.
+func (f *Farm) ChangeLeader() {
+	f.T.Helper()
+	old := f.node(f.Leader())
+	if err := syscall.Kill(old.PID, syscall.SIGSTOP); err != nil {
+		f.T.Fatalf("suspending %s: %v", old.Name, err)
+	}
+	defer syscall.Kill(old.PID, syscall.SIGCONT) // if this fails, the farm's end finds the node
+	Eventually(f.T, func() bool { return f.Leader() != old.Name }, "another coordinator leads")
+}
+
 // Leader waits until a coordinator leads, and returns its name.
 func (f *Farm) Leader() string {
 	f.T.Helper()
