@@ -29,6 +29,9 @@ type Bill = display.Bill
 // BillLine is the part of a Bill for one worker's run of the build.
 type BillLine = display.BillLine
 
+// BillItem is a part of a Bill that is not the pay for a run.
+type BillItem = display.BillItem
+
 // Report describes a build and its result. It is the JSON output of gavel submit and gavel status. Amounts are
 // micro-credits. Builds of a private pool have no amounts.
 type Report struct {

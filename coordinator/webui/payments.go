@@ -25,9 +25,6 @@ type payment struct {
 	Width         int64 // of all, as a percentage of the escrow
 }
 
-// escrowName is the name under which a build's escrow appears in its transfers. No account may have that name.
-const escrowName = "escrow"
-
 // paymentsOf groups the transfers of a build that the user may see, by payer and purpose.
 func paymentsOf(view *gavelv1.Build) *payments {
 	p := &payments{}
@@ -35,7 +32,7 @@ func paymentsOf(view *gavelv1.Build) *payments {
 		switch {
 		case t.Purpose == "escrow":
 			p.Held += t.Amount
-		case t.From != escrowName:
+		case t.From != display.EscrowName:
 			p.Others = withTransfer(p.Others, t)
 		case t.Purpose == "refund":
 			p.Returned = payment{To: []string{t.To}, Amount: t.Amount}

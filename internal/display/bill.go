@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -15,8 +16,48 @@ type Bill struct {
 	CPUMillis   int64      `json:"cpu_millis"`   // the CPU share that each run is paid for, in thousandths of a core
 	FixedMillis int64      `json:"fixed_millis"` // a flat time that is added to each run's paid time
 	Lines       []BillLine `json:"lines"`
-	Total       int64      `json:"total"` // the amount that the requester paid
+	// Others are the remaining payments. Their amounts and the lines' Paid add up to Total.
+	Others []BillItem `json:"others,omitempty"`
+	Total  int64      `json:"total"` // the amount that the requester paid
 }
+
+// BillItem is a part of a Bill that is not the pay for a run. A negative amount lowers the requester's cost.
+type BillItem struct {
+	Purpose string `json:"purpose"`        // as the ledger names it, such as priority, risk or supplement
+	From    string `json:"from,omitempty"` // set if another account than the requester paid
+	To      string `json:"to"`
+	Amount  int64  `json:"amount"`
+}
+
+// Text says who got the amount, and for what.
+func (i BillItem) Text() string {
+	switch {
+	case i.From != "" && i.Purpose == "failure":
+		return "paid to you by " + i.From
+	case i.From != "" && isSeatFee(i.Purpose):
+		return fmt.Sprintf("the %s fee of %s, paid from the stake of %s", i.Purpose, i.To, i.From)
+	case i.From != "":
+		return fmt.Sprintf("%s, paid to you by %s", i.Purpose, i.From)
+	case i.Purpose == "validator" && i.To == treasuryName:
+		return "fees that no validator earned, to the treasury"
+	case i.Purpose == "price" && i.To == treasuryName:
+		return "the price that the builder did not earn, to the treasury"
+	case i.Purpose == "risk":
+		return "the charge for the value at risk, to " + i.To
+	}
+	return i.Purpose + ", to " + i.To
+}
+
+func isSeatFee(purpose string) bool {
+	return purpose == "validator" || purpose == "recheck" || purpose == "panel"
+}
+
+// These are the names under which a build's escrow and the farm's own account appear in transfers. No other account may
+// have them.
+const (
+	EscrowName   = "escrow"
+	treasuryName = "treasury"
+)
 
 // BillLine is the part of a Bill for one worker's run of the build.
 type BillLine struct {
@@ -39,7 +80,8 @@ func NewBill(b *gavelv1.Build) *Bill {
 		return nil
 	}
 	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(Cost(b))}
-	for _, a := range b.Attempts {
+	listed := map[*gavelv1.Transfer]bool{} // a worker may have two attempts in a round, and is paid for one
+	for _, a := range slices.Backward(b.Attempts) {
 		l := BillLine{Worker: a.Worker, Role: a.Round, Rate: b.ValidatorRate, WorkedMillis: a.WorkedMillis, PaidMillis: a.PaidMillis}
 		if a.Round == build.RoundFirst.String() {
 			l.Role = "validator"
@@ -49,17 +91,33 @@ func NewBill(b *gavelv1.Build) *Bill {
 			l.Role, l.Rate, purpose = "builder", b.Rate, "price"
 		}
 		for _, t := range b.Transfers {
-			if t.To == a.Worker && t.Purpose == purpose {
+			if t.To == a.Worker && t.Purpose == purpose && !listed[t] {
 				l.Paid += t.Amount
+				listed[t] = true
 			}
 		}
 		earned, err := escrow.Credits(l.Rate).MulDivFloor(bill.CPUMillis*(bill.FixedMillis+l.PaidMillis), 1_000_000)
 		l.Earned = int64(earned)
-		if err == nil && (l.Paid != 0 || a.WorkedMillis > 0) {
+		if l.Paid != 0 || err == nil && a.WorkedMillis > 0 {
 			bill.Lines = append(bill.Lines, l)
 		}
 	}
+	slices.Reverse(bill.Lines)
+	for _, t := range b.Transfers {
+		bill.addOther(t, b.RequesterName, listed[t])
+	}
 	return bill
+}
+
+// addOther lists a transfer that changes the requester's cost beyond what the lines show. inLine says that a line has it.
+func (b *Bill) addOther(t *gavelv1.Transfer, requester string, inLine bool) {
+	switch {
+	case t.From == EscrowName && (inLine || t.To == requester), t.To == EscrowName:
+	case t.From == EscrowName, t.From == requester && !inLine && t.To != requester:
+		b.Others = append(b.Others, BillItem{Purpose: t.Purpose, To: t.To, Amount: t.Amount})
+	case t.From != requester && (inLine || t.To == requester):
+		b.Others = append(b.Others, BillItem{Purpose: t.Purpose, From: t.From, To: t.To, Amount: -t.Amount})
+	}
 }
 
 // Product formats the calculation of a line's pay, such as "0.02 × 1 core × (5.012 s + 0.02 s) = 0.10064".

@@ -435,8 +435,8 @@ func (r reportPrinter) writeExpected(term *cli.Terminal, delivered bool) {
 	}
 }
 
-// writeBill prints the bill of a build in a rate pool: the pay for each run, and the cost of any stopped builds that
-// this build replaces.
+// writeBill prints the bill of a build in a rate pool: the pay for each run, the other payments, and the cost of the
+// request's earlier tries.
 func (r reportPrinter) writeBill(term *cli.Terminal) {
 	if r.Bill == nil {
 		return
@@ -446,11 +446,19 @@ func (r reportPrinter) writeBill(term *cli.Terminal) {
 		term.Print("    %-9s %s: %s", l.Role, l.Worker, r.Bill.Product(l))
 	}
 	total := r.Bill.Total
-	for _, stopped := range r.Replaces {
-		if stopped.Bill != nil {
-			term.Print("    stopped   build %s: %s", client.ShortID(stopped.Build), escrow.Credits(stopped.Bill.Total))
-			total += stopped.Bill.Total
+	for _, other := range r.Bill.Others {
+		term.Print("    other     %s: %s", other.Text(), escrow.Credits(other.Amount))
+	}
+	for _, try := range r.Replaces {
+		if try.Overview == nil || try.Overview.Cost == nil {
+			continue
 		}
+		word := "earlier"
+		if try.Stopped() {
+			word = "stopped"
+		}
+		term.Print("    %-9s build %s: %s", word, client.ShortID(try.Build), escrow.Credits(*try.Overview.Cost))
+		total += *try.Overview.Cost
 	}
 	term.Print("    total     %s credits", escrow.Credits(total))
 }
