@@ -32,6 +32,7 @@
 //	          order_estimate.go           the draft of an order's terms, and the run time that it declares
 //	          order_imageenv.go           the environment variables that come from the image
 //	          order_escrow.go             a submission waits for credits that the account's other builds hold
+//	          order_total.go              a limit that several orders share
 //	          order_lowbalance.go         the terms are lowered, or the pool is changed, if the account has too few credits
 //	          order_packages.go           the packages of lock files are added to the inputs
 //	          order_warmdirs.go           directories that workers keep between builds (--warm)

@@ -108,6 +108,9 @@ type Order struct {
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
 	// WorthPerMinute is what the requester would pay to get the result one minute sooner. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
+	// Total, if set, limits what all orders that share it cost together. Run returns a build's refund to it. Submit and
+	// Place do not see the build's end, so they count its whole escrow.
+	Total *Total
 
 	// Purpose names the project, job and commit for the account's statement. It is not part of the action, and stays out
 	// of the transparency log.
@@ -130,6 +133,8 @@ type Placed struct {
 
 	digest [32]byte       // of the order, for its Journal
 	inputs *upload.Inputs // nil if the order has its own Upload
+
+	reserved *reservation // of the order's Total
 }
 
 // NewOrder returns an order to run command on the files in dir. outputs are the paths, relative to dir, that make up
@@ -237,6 +242,15 @@ func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 
 // Place is like Submit, but also returns the pool and the receipt. It does not change the order.
 func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
+	placed, err := f.place(ctx, order)
+	if err == nil {
+		placed.reserved.forfeit()
+	}
+	return placed, err
+}
+
+// place is Place for a caller that ends the reservation of the placed build.
+func (f *Farm) place(ctx context.Context, order *Order) (*Placed, error) {
 	d, err := f.draft(ctx, order)
 	if err != nil {
 		return nil, err
@@ -286,7 +300,7 @@ func exitedWithZero(b *gavelv1.Build) bool {
 // the record of that build.
 func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *gavelv1.Build, _ error) {
 	o := d.order
-	receipt, err := f.submitFunded(ctx, d)
+	receipt, reserved, err := f.submitWithinTotal(ctx, d)
 	if lacksFunds(err) && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && buildsize.DefaultPool(d.info.Pools) != "" {
 		fees := d.terms.Budget - d.terms.Reserve
 		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, buildsize.DefaultPool(d.info.Pools))
@@ -300,6 +314,11 @@ func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *g
 		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error it counts as joined, which is free too
 		placed.Reused = earlier.GetState() == build.Settled.String()
 		placed.Joined = !placed.Reused
+	}
+	if placed.Reused || placed.Joined {
+		reserved.end(0)
+	} else {
+		placed.reserved = reserved
 	}
 	if placed.Joined {
 		f.Tell("the equal build %s of your account is under way, so this request joins it and costs nothing", shortid.Of(placed.ID))

@@ -41,8 +41,13 @@ type Watch struct {
 // machines contradict the result than confirm it. An order with a Budget is never placed again, because the budget limits the total cost.
 func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) {
 	var poisoned []string
+	var paid *Report // of the try before
 	for t := (tries{order: new(*order)}); ; t.placements++ {
-		placed, err := f.Place(ctx, t.order)
+		placed, err := f.place(ctx, t.order)
+		if paid != nil && errors.Is(err, ErrOverTotal) {
+			paid.Reason = words.Sentences(paid.Reason, "it was not submitted again: "+err.Error())
+			return paid, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -50,6 +55,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			w.Placed(placed)
 		}
 		placed.inputs.TellStayedHome()
+		t.reserved = placed.reserved
 		r, why, err := f.finish(ctx, placed.ID, t, placed.withJournal(order.Journal, w.Changed))
 		if err != nil {
 			return nil, err
@@ -68,6 +74,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		}
 		if why != notAgain && !r.Reused && !r.Joined {
 			copy(t.order.replaces[:], id)
+			paid = r
 		}
 		switch why {
 		case againCold:
@@ -132,6 +139,16 @@ type tries struct {
 	live          bool   // the build got its verdict while the caller was waiting, not before
 	interruptions int    // builds lost to unresponsive workers since the order was last placed
 	placements    int    // how often the order was placed again
+
+	reserved *reservation // for the build under way
+}
+
+// total returns the limit that the order shares with others, or nil.
+func (t *tries) total() *Total {
+	if t.order == nil {
+		return nil
+	}
+	return t.order.Total
 }
 
 // next returns the reason to run the finished build b again, or notAgain. It also counts interruptions in t. The
@@ -165,6 +182,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 				seen(b)
 			}
 		})
+		t.reserved.endWith(ctx, f, last)
 		if err == nil && first {
 			replaces, err = f.earlierTries(ctx, last)
 		}
@@ -182,9 +200,9 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 			r.addTries(replaces)
 			return r, why, nil
 		}
-		id, err = f.resubmit(ctx, last)
+		id, t.reserved, err = f.resubmit(ctx, last, t.total())
 		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
-		if unsent || errors.As(err, new(buildterms.TooLowError)) || errors.As(err, new(*api.RefusedError)) {
+		if unsent || errors.Is(err, ErrOverTotal) || errors.As(err, new(buildterms.TooLowError)) || errors.As(err, new(*api.RefusedError)) {
 			r.addTries(replaces)
 			r.Reason = words.Sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, notAgain, nil

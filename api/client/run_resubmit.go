@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
@@ -68,12 +70,38 @@ func resultEvicted(refused *api.RefusedError) bool {
 }
 
 // resubmit returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
-// exists yet. The inputs are already uploaded.
-func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
+// exists yet. The inputs are already uploaded. If total is not nil, resubmit first reserves the replacement's escrow there.
+func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build, total *Total) (id [32]byte, _ *reservation, err error) {
 	info, err := f.Info(ctx)
 	if err != nil {
-		return id, err
+		return id, nil, err
 	}
+	info = proto.CloneOf(info) // its time is updated after each wait
+	if total == nil {
+		id, err = f.submitNextTry(ctx, ended, info)
+		return id, nil, err
+	}
+	t, _, err := nextTerms(ended, info)
+	if err != nil {
+		return id, nil, err
+	}
+	reserved, err := total.reserve(ctx, t.Budget+t.Priority)
+	if err != nil {
+		return id, nil, err
+	}
+	info.FarmMillis, err = f.FarmMillis(ctx) // the wait may have been long
+	if err == nil {
+		id, err = f.submitNextTry(ctx, ended, info)
+	}
+	if err != nil {
+		reserved.endUnsent(err)
+		return id, nil, err
+	}
+	return id, reserved, nil
+}
+
+// submitNextTry submits the replacement of an ended build. It keeps the prices of info, so the escrow stays as nextTerms gives it.
+func (f *Farm) submitNextTry(ctx context.Context, ended *gavelv1.Build, info *gavelv1.InfoResponse) (id [32]byte, err error) {
 	if ended.Status == buildsize.Stopped && !build.Rules(info.Rules).Has(build.RuleTries) { // newer rules answer with the next try
 		own, err := f.ownBuilds(ctx)
 		if err != nil {
@@ -102,7 +130,7 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 		if !lacksFunds(err) || !waiter.await(ctx, t.Budget+t.Priority) {
 			return id, err
 		}
-		if info, err = f.Info(ctx); err != nil {
+		if info.FarmMillis, err = f.FarmMillis(ctx); err != nil {
 			return id, err
 		}
 	}

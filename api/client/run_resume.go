@@ -81,7 +81,8 @@ func (f *Farm) resume(ctx context.Context, d *draft) (*Placed, error) {
 	if !found {
 		return nil, nil
 	}
-	return &Placed{ID: id, Pool: d.pool, digest: d.digest(), inputs: d.inputs}, nil
+	reserved := d.order.Total.adopt(ctx, d.terms.Budget+d.terms.Priority)
+	return &Placed{ID: id, Pool: d.pool, digest: d.digest(), inputs: d.inputs, reserved: reserved}, nil
 }
 
 // sendTerms submits a draft's terms to the farm. It first records the build's id in the order's Journal, because the process

@@ -91,6 +91,7 @@ Exit status: that of gavel run. The folder is written whole, or not at all.`,
 	cli.FarmFlag(c, &s.farm)
 	cli.KeyFlag(c, &s.key)
 	s.voice.AddFlags(c)
+	s.addTotalFlag(c)
 	f := c.Flags()
 	f.StringVarP(&rel.folder, "output", "o", "", "write the release into `DIR`, which must be new or empty (default: release/TAG)")
 	f.BoolVar(&rel.withInputs, "with-inputs", false, "add the images, the packages and the content of Git LFS, so that a check and a rebuild need no registry")

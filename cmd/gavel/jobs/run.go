@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
@@ -42,6 +43,7 @@ type settings struct {
 	json, list, noCache              bool
 	voice                            ui.Voice
 	atOnce                           int
+	maxCost                          cli.Credits // --total
 	overrides                        buildoptions.Options
 	asked                            []string // the jobs that the command line names
 	releases                         bool     // the file has a table [release]
@@ -117,7 +119,7 @@ content of yours that the job did not get.
 
 Exit status: that of gavel submit for the worst job, and at least 1 if an output
 was not written. It is 2 for a mistake in gavel.toml, and then nothing is
-submitted.`,
+submitted. It is also 2 if --total does not cover a job.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
 			s.overrides = buildoptions.Given(c.Flags(), overridable...)
@@ -137,6 +139,7 @@ submitted.`,
 	f.Lookup("verbose").Usage = "show each job's steps on the farm, as gavel submit -v does"
 	f.BoolVar(&s.voice.Web, "web", false, "at the end, open the page of the run or of its failed job in the browser, or print its link")
 	f.BoolVar(&s.noCache, "no-cache", false, "build again, even if nothing has changed")
+	s.addTotalFlag(c)
 	f.IntVarP(&s.atOnce, "jobs", "j", usualAtOnce, "run at most `N` jobs side by side")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
 	f.StringVar(&s.proofs, "proofs", "", "save each job's attestations, and the proof of each file that it makes, in `DIR`")
@@ -144,6 +147,10 @@ submitted.`,
 		f.String(name, "", "as in gavel submit, for every job; this `VALUE` overrides the file's")
 	}
 	return c
+}
+
+func (s *settings) addTotalFlag(c *cobra.Command) {
+	c.Flags().Var(&s.maxCost, "total", "the most that all jobs cost together, in credits (default: no limit)")
 }
 
 func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) error {
@@ -191,6 +198,12 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 		}
 	} else {
 		defer r.rehearse(ctx)()
+	}
+	if r.maxCost.Given {
+		total := client.NewTotal(r.maxCost.Value)
+		for _, t := range r.Tasks {
+			t.Order.Total = total
+		}
 	}
 	r.ID = buildevents.JobsPrefix + rand.Text()
 	r.openNotes(ctx)

@@ -103,6 +103,11 @@ func (r *run) ending(problem error) ui.Ending {
 		fact, _, _ := strings.Cut(warned[0].Warning(), ". ")
 		e.Warning = warned[0].Name + ": " + fact
 	}
+	if over := r.overTotal(); len(over) > 0 {
+		e.Outcome = display.Failed
+		e.Gist = "--total does not cover " + words.Paths(over)
+		e.Error = e.Gist
+	}
 	if troubled := r.failedTasks(); len(troubled) > 0 {
 		var names []string
 		for _, t := range troubled {

@@ -34,6 +34,10 @@ type Result struct {
 	// if any job has too little evidence, also if a flag or the job's own options accept that.
 	Verdict client.Conclusion `json:"verdict"`
 	Jobs    []JobResult       `json:"jobs"`
+	// Cost is the sum of the jobs' costs, in micro-credits. It is null if one of them is.
+	Cost *int64 `json:"cost"`
+	// OverTotal names the jobs that did not run because of --total.
+	OverTotal []string `json:"over_total,omitempty"`
 	// Release is set if gavel release has written its folder, or gavel rebuild --farm has found equal results.
 	Release *ReleaseResult `json:"release,omitempty"`
 	// NotRun names the jobs of the file that are no part of the release. Only gavel release sets it.
@@ -46,6 +50,7 @@ type JobResult struct {
 	State  string         `json:"state"` // ok, failed, unverified, error or skipped
 	Cached bool           `json:"cached"`
 	Millis int64          `json:"millis"`
+	Cost   *int64         `json:"cost"` // of all tries, in micro-credits; null if it is not known yet
 	Error  string         `json:"error,omitempty"`
 	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
 	// Warning is set if the state is ok, but the job's JUnit reports show no test that ran.
@@ -212,13 +217,13 @@ func (r *run) failedTasks() (all []*jobrun.Task) {
 // summary.
 func (r *run) finish(ctx context.Context) error {
 	var problems []error
-	result := Result{NotRun: r.notRun()}
+	result := Result{NotRun: r.notRun(), Cost: r.cost(), OverTotal: r.overTotal()}
 	for _, t := range r.Tasks {
 		problems = append(problems, t.Unproved)
 		if r.release == nil {
 			problems = append(problems, writeResults(t, r.term, r.farm))
 		}
-		j := JobResult{Name: t.Name, State: t.State, Cached: t.Cached(), Millis: t.Took.Milliseconds(), Report: t.Report, Warning: t.Warning(), NotWritten: t.Unwritten}
+		j := JobResult{Name: t.Name, State: t.State, Cached: t.Cached(), Millis: t.Took.Milliseconds(), Cost: t.Cost(), Report: t.Report, Warning: t.Warning(), NotWritten: t.Unwritten}
 		if t.Err != nil {
 			j.Error = failureReason(t)
 		}
@@ -253,6 +258,9 @@ func (r *run) finish(ctx context.Context) error {
 		r.showUnwritten()
 		r.term.Print("%s", r.total())
 	}
+	if len(result.OverTotal) > 0 && !r.json {
+		r.term.Print("Not run within --total %s: %s. Raise --total, or lower the jobs' max-price or budget", r.maxCost.Value, strings.Join(result.OverTotal, ", "))
+	}
 	if len(result.NotRun) > 0 && !r.json {
 		r.term.Print("%s", notRunLine(result.NotRun))
 	}
@@ -266,6 +274,29 @@ func (r *run) finish(ctx context.Context) error {
 		return err
 	}
 	return &cli.Exit{Code: result.ExitStatus, Err: err}
+}
+
+// cost returns what all tasks have cost, or nil if the cost of one is not known.
+func (r *run) cost() *int64 {
+	var sum int64
+	for _, t := range r.Tasks {
+		cost := t.Cost()
+		if cost == nil {
+			return nil
+		}
+		sum += *cost
+	}
+	return &sum
+}
+
+// overTotal returns the names of the jobs that did not run because of --total.
+func (r *run) overTotal() (names []string) {
+	for _, t := range r.Tasks {
+		if t.OverTotal() {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // verdict returns the worst conclusion of all jobs. problem is an error that occurred after the jobs had ended, or nil.
@@ -388,8 +419,11 @@ func (r *run) total() string {
 		names = append(names, t.Name)
 	}
 	head := "Failed: " + words.Paths(names)
-	if r.Interrupted() {
+	switch {
+	case r.Interrupted():
 		head = "Interrupted"
+	case len(names) == 0 && len(r.overTotal()) > 0:
+		head = "Stopped by --total"
 	}
 	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[jobrun.Passed], words.Count(len(r.Tasks), "job"), count[jobrun.Skipped], took)
 }

@@ -3,6 +3,7 @@ package jobrun
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -59,6 +60,8 @@ type Task struct {
 // Outcome returns the final state that follows from the task's error and exit status.
 func (t *Task) Outcome() string {
 	switch {
+	case t.OverTotal():
+		return Skipped
 	case t.Err != nil:
 		return Broken
 	case t.ExitStatus == client.ExitUnverified:
@@ -119,6 +122,24 @@ func (t *Task) Download(ctx context.Context, dir string) error {
 		t.Target.FetchInputs(ctx, t.Farm, t.Report)
 	}
 	return err
+}
+
+// OverTotal reports whether a task has not run because of the run's limit on credits. That includes a task that needs
+// such a task.
+func (t *Task) OverTotal() bool {
+	return errors.Is(t.Err, client.ErrOverTotal) || t.State == Skipped && slices.ContainsFunc(t.Awaits, (*Task).OverTotal)
+}
+
+// Cost returns what all tries of a task have cost, in micro-credits. It is nil if that is not known, as before the end
+// of a batch pool's epoch, or after an interrupt.
+func (t *Task) Cost() *int64 {
+	switch r := t.Report; {
+	case r != nil && r.Lane != build.LaneHouse.String():
+		return r.Overview.Cost
+	case r != nil, t.State == Skipped, t.ExitStatus == client.ExitUsage:
+		return new(int64)
+	}
+	return nil
 }
 
 // Cached reports whether the task's result came from the cache.
