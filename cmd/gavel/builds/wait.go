@@ -70,22 +70,22 @@ it. The builds go on.`,
 		if limited && timeout <= 0 {
 			return cli.Usage("--timeout %v: want more than 0", timeout)
 		}
+		if limited {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
+			defer cancel()
+		}
 		f, err := call.Connect(ctx)
 		if err != nil {
-			return err
+			return unanswered(ctx, err)
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
 			id, err := connect.FindBuild(ctx, f, call.Term, name)
 			if err != nil {
-				return err
+				return unanswered(ctx, err)
 			}
 			ids = append(ids, id)
-		}
-		if limited {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
-			defer cancel()
 		}
 		term := voice.Terminal(call.Command, call.JSON)
 		term.Quiet = !voice.Steps(call.JSON)
@@ -99,6 +99,19 @@ it. The builds go on.`,
 
 // errWaited is the reason for ending a wait after --timeout.
 var errWaited = errors.New("--timeout has expired")
+
+// lastLookTimeout is how long gavel wait asks for the state of all unfinished builds after it has stopped waiting. It is
+// short, because --timeout must hold also if the farm does not answer.
+const lastLookTimeout = 500 * time.Millisecond
+
+// unanswered returns the error of a wait that has failed before it could follow a build. The farm's deadline for a call
+// may end a moment before ctx does.
+func unanswered(ctx context.Context, err error) error {
+	if deadline, limited := ctx.Deadline(); !limited || time.Until(deadline) > 100*time.Millisecond {
+		return err
+	}
+	return &cli.Exit{Code: client.ExitUnverified, Err: errors.New("the farm did not answer within --timeout. Its builds continue, and the same command waits again")}
+}
 
 // waitFor follows several builds at the same time, and prints their reports in the order of ids. On a terminal it
 // prints short summaries instead of the full reports, unless --verbose or --json is given.
@@ -138,9 +151,20 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *ui.
 	stop()
 	code := client.ExitDone
 	var failures []error
+	lastLook, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLookTimeout)
+	defer cancel()
+	for i := range all {
+		if all[i].err != nil && asJSON {
+			group.Go(func() { all[i].report, _ = f.Report(lastLook, ids[i]) }) // nil if the farm does not answer
+		}
+	}
+	group.Wait()
 	for i, e := range all {
 		if e.err != nil {
-			gone := unfinished(ctx, f, term, ids[i], e.err, asJSON)
+			gone := unfinished(ctx, f, ids[i], e.err)
+			if e.report != nil && asJSON {
+				_ = reportPrinter{e.report}.print(term, true) // the exit status says if this fails
+			}
 			code = Worst(code, gone.Code)
 			failures = append(failures, gone.Err)
 			continue
@@ -158,16 +182,8 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *ui.
 	return &cli.Exit{Code: code, Err: errors.Join(failures...)}
 }
 
-// unfinished returns the error for a build that did not end in time. With asJSON it also
-// prints the build's report as it is now.
-func unfinished(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, err error, asJSON bool) *cli.Exit {
-	if asJSON {
-		brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.ReachTimeout)
-		defer cancel()
-		if r, rerr := f.Report(brief, id); rerr == nil {
-			_ = reportPrinter{r}.print(term, true) // the exit status says if this fails
-		}
-	}
+// unfinished returns the error for a build that did not end in time.
+func unfinished(ctx context.Context, f *client.Farm, id [32]byte, err error) *cli.Exit {
 	text := hex.EncodeToString(id[:])
 	if errors.Is(context.Cause(ctx), errWaited) {
 		return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("build %s did not end within --timeout. The build continues: `gavel wait %s%s` waits again", text, client.ShortID(text), f.Again())}

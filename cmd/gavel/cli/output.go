@@ -10,6 +10,7 @@ import (
 type Output struct {
 	to     io.Writer
 	failed atomic.Pointer[error]
+	used   atomic.Bool
 }
 
 // NewOutput returns an Output that writes to w.
@@ -20,12 +21,16 @@ func (o *Output) Write(p []byte) (int, error) {
 	if err := o.Err(); err != nil {
 		return 0, err
 	}
+	o.used.Store(true)
 	n, err := o.to.Write(p)
 	if err != nil {
 		o.failed.CompareAndSwap(nil, &err)
 	}
 	return n, err
 }
+
+// Used reports whether the command has written anything.
+func (o *Output) Used() bool { return o.used.Load() }
 
 // Err returns the error of the first failed write, or nil.
 func (o *Output) Err() error {

@@ -5,11 +5,13 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -74,7 +76,35 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			fmt.Fprintln(stderr, cli.Fit(fmt.Sprintf("Nothing was done. `%s --help` explains the command.", command.CommandPath()), cli.Columns(stderr)))
 		}
 	}
+	if !out.Used() && wantsJSONError(command, args) {
+		_ = json.NewEncoder(cli.DefusedJSON(out)).Encode(jsonError{Error: cli.Visible(e.Error()), ExitStatus: e.Code}) // the status is not 0 anyway
+	}
 	return e.Code
+}
+
+// jsonError is what a command prints with --json if it fails before it has a result.
+type jsonError struct {
+	Error      string `json:"error"`
+	ExitStatus int    `json:"exit_status"`
+}
+
+// printsJSONErrors lists the commands that print a jsonError.
+var printsJSONErrors = []string{"submit", "run", "release", "wait", "status", "cancel", "download", "quote"}
+
+// wantsJSONError reports whether a failed command owes its caller JSON. It reads the arguments too, because a mistyped
+// flag ends the parsing before a later --json.
+func wantsJSONError(c *cobra.Command, args []string) bool {
+	flag := c.Flags().Lookup("json")
+	if flag == nil || c.Parent() != c.Root() || !slices.Contains(printsJSONErrors, c.Name()) {
+		return false
+	}
+	if flag.Changed {
+		return flag.Value.String() == "true"
+	}
+	if dash := slices.Index(args, "--"); dash >= 0 {
+		args = args[:dash]
+	}
+	return slices.Contains(args, "--json")
 }
 
 // withLostOutput returns the error of a command whose standard output could not be written. err is the command's own
