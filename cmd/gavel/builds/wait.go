@@ -70,20 +70,23 @@ it. The builds go on.`,
 		if limited && timeout <= 0 {
 			return cli.Usage("--timeout %v: want more than 0", timeout)
 		}
+		finding := ctx
 		if limited {
 			var cancel context.CancelFunc
+			finding, cancel = context.WithTimeout(ctx, max(timeout, lookTimeout))
+			defer cancel()
 			ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
 			defer cancel()
 		}
-		f, err := call.Connect(ctx)
+		f, err := call.Connect(finding)
 		if err != nil {
-			return unanswered(ctx, err)
+			return unanswered(finding, err)
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
-			id, err := connect.FindBuild(ctx, f, call.Term, name)
+			id, err := connect.FindBuild(finding, f, call.Term, name)
 			if err != nil {
-				return unanswered(ctx, err)
+				return unanswered(finding, err)
 			}
 			ids = append(ids, id)
 		}
@@ -100,9 +103,9 @@ it. The builds go on.`,
 // errWaited is the reason for ending a wait after --timeout.
 var errWaited = errors.New("--timeout has expired")
 
-// lastLookTimeout is how long gavel wait asks for the state of all unfinished builds after it has stopped waiting. It is
-// short, because --timeout must hold also if the farm does not answer.
-const lastLookTimeout = 500 * time.Millisecond
+// lookTimeout is how long gavel wait asks for the state of unfinished builds after it has stopped waiting. It is also the
+// least time for finding them. It is short, because --timeout must hold also if the farm does not answer.
+const lookTimeout = time.Second
 
 // unanswered returns the error of a wait that has failed before it could follow a build. The farm's deadline for a call
 // may end a moment before ctx does.
@@ -151,7 +154,7 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *ui.
 	stop()
 	code := client.ExitDone
 	var failures []error
-	lastLook, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLookTimeout)
+	lastLook, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
 	defer cancel()
 	for i := range all {
 		if all[i].err != nil && asJSON {
