@@ -63,7 +63,8 @@ func TestRefusalsPrintJSON(t *testing.T) {
 			t.Errorf("gavel %s exits with %d, and prints %q and %q", name, status, &stdout, &stderr)
 		}
 		stdout.Reset()
-		if Run(t.Context(), []string{name, "--no-such-flag", "--", "--json"}, &stdout, &stderr); stdout.Len() > 0 {
+		Run(t.Context(), []string{name, "--no-such-flag", "--", "--json"}, &stdout, &stderr)
+		if stdout.Len() > 0 {
 			t.Errorf("gavel %s takes an argument for its own --json: %q", name, &stdout)
 		}
 	}
