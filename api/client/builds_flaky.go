@@ -46,7 +46,7 @@ const flakyTimeout = 2 * time.Second
 
 // Flaky lists this account's actions whose results differed in recent builds, newest first.
 func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
-	own, err := f.ownBuilds(ctx)
+	own, err := f.ownBuilds(ctx, ListedBuilds)
 	if err != nil {
 		return nil, err
 	}

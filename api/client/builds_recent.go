@@ -36,7 +36,7 @@ type Recent struct {
 // Recent returns up to n of this account's newest builds, newest first. It sees only the builds
 // that the farm still lists.
 func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
-	own, err := f.ownBuilds(ctx)
+	own, err := f.ownBuilds(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -77,9 +77,10 @@ func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *display.Overvi
 	return facts.Whole()
 }
 
-// ownBuilds returns the builds that this account has submitted or worked on, from the farm's build list, newest first.
-func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
-	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds})
+// ownBuilds returns the n newest builds that this account has submitted or worked on, newest first. A farm of an earlier
+// release may give more.
+func (f *Farm) ownBuilds(ctx context.Context, n int) ([]*gavelv1.Build, error) {
+	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds, Own: uint32(min(max(n, 1), ListedBuilds))})
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}

@@ -103,7 +103,7 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build, total *Total)
 // submitNextTry submits the replacement of an ended build. It keeps the prices of info, so the escrow stays as nextTerms gives it.
 func (f *Farm) submitNextTry(ctx context.Context, ended *gavelv1.Build, info *gavelv1.InfoResponse) (id [32]byte, err error) {
 	if ended.Status == buildsize.Stopped && !build.Rules(info.Rules).Has(build.RuleTries) { // newer rules answer with the next try
-		own, err := f.ownBuilds(ctx)
+		own, err := f.ownBuilds(ctx, ListedBuilds)
 		if err != nil {
 			return id, err
 		}

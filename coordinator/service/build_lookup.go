@@ -1,7 +1,9 @@
 package service
 
 import (
+	"bytes"
 	"context"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -136,6 +138,9 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 		limit = defaultListed
 	}
 	limit = min(limit, maxListed)
+	if in.Own > 0 {
+		limit = min(limit, int(in.Own))
+	}
 	if len(in.Command) > 0 {
 		return s.earlierBuilds(ctx, in.Command, limit)
 	}
@@ -150,7 +155,14 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 			if in.SoldIn != "" && (b.Terms.Pool != in.SoldIn || b.State != build.Settled || b.Payment <= 0) {
 				continue
 			}
+			onlyAsWorker := in.Own > 0 && b.Requester != caller
+			if onlyAsWorker && !slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == caller }) {
+				continue
+			}
 			v := s.view(caller, b, st)
+			if onlyAsWorker && !slices.ContainsFunc(v.Attempts, func(a *gavelv1.Attempt) bool { return bytes.Equal(a.WorkerId, caller[:]) }) {
+				continue // the view hides the caller's seat
+			}
 			v.RaftIndex = index
 			if why := awaitedWorkers(st, b); why != nil {
 				v.Waiting = &gavelv1.Waiting{Reasons: why}

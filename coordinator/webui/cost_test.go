@@ -69,18 +69,19 @@ func (h *history) weigh(tb testing.TB, path string) int {
 	return size
 }
 
+func (h *history) processorTime() time.Duration {
+	var u syscall.Rusage
+	h.must(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
 // cost returns the processor time of one page, as the mean of four.
 func (h *history) cost(path string) time.Duration {
-	used := func() time.Duration {
-		var u syscall.Rusage
-		h.must(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-	}
-	before := used()
+	before := h.processorTime()
 	for range 4 {
 		h.read(path, http.StatusOK)
 	}
-	return (used() - before) / 4
+	return (h.processorTime() - before) / 4
 }
 
 // archiveOldest puts builds into the archive, where a running coordinator finds old ones. All would take

@@ -1,15 +1,20 @@
 package webui
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/buildindex"
 	"gavel/coordinator/ciruns"
+	"gavel/coordinator/service"
 	"gavel/internal/money/statement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/kvtest"
@@ -181,5 +186,67 @@ func TestACancelledBuildsPageSaysCancelled(t *testing.T) {
 	}
 	if cancelled == 0 {
 		t.Error("no build was cancelled")
+	}
+}
+
+func TestOwnBuildsAreThoseOfTheWholeList(t *testing.T) {
+	h := newHistory(t, 0, 0)
+	ids := func(account build.ID, in *gavelv1.ListBuildsRequest, keep func(*gavelv1.Build) bool) (all []build.ID) {
+		list, err := h.Farm.ListBuilds(service.As(t.Context(), account), in)
+		h.must(err)
+		for _, b := range list.Builds {
+			if keep(b) {
+				all = append(all, build.ID(b.Id))
+			}
+		}
+		return all
+	}
+	settled, err := h.Farm.SettledBuild(h.logged[len(h.logged)/2].Build)
+	h.must(err)
+	for _, party := range settled.Parties {
+		want := ids(party.ID, &gavelv1.ListBuildsRequest{Limit: api.MaxListedBuilds}, func(b *gavelv1.Build) bool {
+			return build.ID(b.Requester) == party.ID || slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return build.ID(a.WorkerId) == party.ID })
+		})
+		got := ids(party.ID, &gavelv1.ListBuildsRequest{Limit: api.MaxListedBuilds, Own: 3}, func(*gavelv1.Build) bool { return true })
+		if !slices.Equal(got, want[:min(3, len(want))]) {
+			t.Errorf("%s gets %.4x, want the first 3 of %.4x", party.Name, got, want)
+		}
+	}
+}
+
+// BenchmarkBuyer times the account's page and the coordinator's part of gavel status. The farm state is full at 10,000 builds.
+func BenchmarkBuyer(b *testing.B) {
+	for _, builds := range []int{100, 10_000} {
+		h := newHistory(b, min(builds, raftfsm.MaxSettled), builds)
+		h.nameProjects()
+		last, err := h.Farm.SettledBuild(h.logged[len(h.logged)-1].Build)
+		h.must(err)
+		ctx := service.As(b.Context(), h.requesters[0].ID)
+		measure := func(name string, call func() error) {
+			b.Run(fmt.Sprint(name, "-", builds), func(b *testing.B) {
+				runtime.GC()
+				before := h.processorTime()
+				for b.Loop() {
+					h.must(call())
+				}
+				b.ReportMetric(float64((h.processorTime()-before).Microseconds())/float64(b.N), "cpu-µs/op")
+			})
+		}
+		list := func(own uint32) error {
+			_, err := h.Farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: api.MaxListedBuilds, Own: own})
+			return err
+		}
+		measure("status", func() error { return list(20) })
+		measure("whole-list", func() error { return list(0) })
+		measure("status-of-one", func() error {
+			_, err := h.Farm.GetBuild(ctx, &gavelv1.GetBuildRequest{Build: last.Build.ID[:]})
+			return err
+		})
+		measure("account", func() error {
+			if page := h.read("/account?month="+time.UnixMilli(last.WallMillis).UTC().Format(monthLayout), http.StatusOK); !strings.Contains(page, "shop") {
+				return errors.New("the page has no project")
+			}
+			return nil
+		})
 	}
 }

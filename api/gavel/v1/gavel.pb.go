@@ -3308,6 +3308,7 @@ type ListBuildsRequest struct {
 	Skip          uint32                 `protobuf:"varint,2,opt,name=skip,proto3" json:"skip,omitempty"`                    // leaves out that many of the newest
 	Command       []byte                 `protobuf:"bytes,160,opt,name=command,proto3" json:"command,omitempty"`             // unless empty: only the caller's decided builds of the command with this key, and skip is ignored
 	SoldIn        string                 `protobuf:"bytes,161,opt,name=sold_in,json=soldIn,proto3" json:"sold_in,omitempty"` // unless empty: only builds of this pool whose builder was paid
+	Own           uint32                 `protobuf:"varint,1170,opt,name=own,proto3" json:"own,omitempty"`                   // unless 0: at most so many, and only builds that the caller requested or works on; earlier releases ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3368,6 +3369,13 @@ func (x *ListBuildsRequest) GetSoldIn() string {
 		return x.SoldIn
 	}
 	return ""
+}
+
+func (x *ListBuildsRequest) GetOwn() uint32 {
+	if x != nil {
+		return x.Own
+	}
+	return 0
 }
 
 type ListBuildsResponse struct {
@@ -9241,12 +9249,13 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
-	"\x06amount\x18\x05 \x01(\x03R\x06amount\"r\n" +
+	"\x06amount\x18\x05 \x01(\x03R\x06amount\"\x85\x01\n" +
 	"\x11ListBuildsRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04skip\x18\x02 \x01(\rR\x04skip\x12\x19\n" +
 	"\acommand\x18\xa0\x01 \x01(\fR\acommand\x12\x18\n" +
-	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\"=\n" +
+	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\x12\x11\n" +
+	"\x03own\x18\x92\t \x01(\rR\x03own\"=\n" +
 	"\x12ListBuildsResponse\x12'\n" +
 	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"2\n" +
 	"\x0fAccountsRequest\x12\x1f\n" +
