@@ -8,14 +8,18 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"gavel/api/client"
+	"gavel/internal/farmdir"
+	"gavel/internal/money/csvcells"
 	"gavel/internal/money/statement"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 )
 
 type statementFiles struct {
@@ -135,6 +139,50 @@ func TestASpreadsheetRecomputesTheLinesOfARatePool(t *testing.T) {
 	if kinds["build"] != 3 || kinds["price"] < 2 || kinds["validator"] != 6 || kinds["recheck"] == 0 {
 		t.Errorf("the statement has these lines of the pool: %v\n%s", kinds, raw)
 	}
+}
+
+func TestAStatementKeepsItsNamesWithoutTheLeaderAndAfterARestore(t *testing.T) {
+	t.Parallel()
+	withinOneMonth()
+	f, tmp := farmtest.New(t, "--coordinators", "3"), t.TempDir()
+	project, admin := filepath.Join(tmp, "shop"), farmdir.Dir(f.Dir).Key("admin")
+	files.Write(t, project, map[string]string{"gavel.toml": "[jobs.greet]\ncommand = 'echo hello > hello'\noutputs = 'hello'\n"})
+	files.GitIn(t, project, "init")
+	files.GitIn(t, project, "add", ".")
+	files.GitIn(t, project, "commit", "-m", "first")
+	commit := csvcells.Text(strings.TrimSpace(files.GitIn(t, project, "rev-parse", "HEAD")))
+	f.Cli(client.ExitDone, "run", "--file", filepath.Join(project, "gavel.toml"))
+	ends(t, client.ExitFailed, "submit", "--farm", f.Dir, project, "--", "sh", "-c", "exit 7")
+	last := f.Submit(farmtest.Honest).Report(client.ExitDone)
+	wantNames := func(farm *farmtest.Farm, named bool, flags ...string) statementFiles {
+		t.Helper()
+		s := statementOf(t, farm, last, append(flags, "--account", "requester")...)
+		lines, err := os.ReadFile(s.StatementFile)
+		noError(t, err)
+		for _, end := range []string{",passed,shop,greet," + commit + "\n", ",failed,shop,," + commit + "\n"} {
+			if bytes.Contains(lines, []byte(end)) != named {
+				t.Errorf("%v: a line that ends with %q: want %v\n%s", flags, end, named, lines)
+			}
+		}
+		return s
+	}
+	wantNames(f, true, "--key", admin)
+	wantNames(f, false, "--key", farmdir.Dir(f.Dir).Key("worker-1"))
+	leader := f.Leader()
+	f.Kill(leader)
+	farmtest.Eventually(t, func() bool { return f.Leader() != leader }, "%s still leads", leader)
+	s := wantNames(f, true)
+	if said := f.Cli(client.ExitDone, "statement", "-o", tmp); !regexp.MustCompile(`requester +shop +2 `).MatchString(said) {
+		t.Errorf("the statement prints no cost of the project: %s", said)
+	}
+	f.Cli(client.ExitDone, "audit", "export", "-o", filepath.Join(tmp, "log"))
+	f.Cli(client.ExitDone, "backup", filepath.Join(tmp, "b.tar"))
+	f.Stop()
+	ends(t, client.ExitDone, "verify", s.InvoiceFile, s.StatementFile, "--dir", filepath.Join(tmp, "log"), "--cluster", s.Cluster)
+	ends(t, client.ExitDone, "restore", filepath.Join(tmp, "b.tar"), "--dir", filepath.Join(tmp, "restored"), "--key", admin, "--listen", "127.0.0.1:0")
+	restored := farmtest.Existing(t, filepath.Join(tmp, "restored"))
+	restored.Cli(client.ExitDone, "account", "admit", "--confirm", "--key", admin)
+	wantNames(restored, true, "--key", farmdir.Dir(f.Dir).Key("requester"))
 }
 
 func TestAWorkerReadsItsOwnBuildsAndNoFiles(t *testing.T) {
