@@ -297,7 +297,7 @@ func (s *State) submitFor(sender ID, request [16]byte, m *build.SubmitFor) build
 // coordinator is recognised as a duplicate.
 func (s *State) OnBehalf(m *build.Command) ID {
 	var p build.SubmitFor
-	if m.Type == build.TypeSubmitFor && s.ShareIndex(m.Sender) != 0 && wire.Decode(m.Payload, &p) == nil {
+	if m.Type == build.TypeSubmitFor && s.ShareIndex(m.Sender) != 0 && wire.Decode(m.Payload, &p) == nil && p.Terms.Replaces == (ID{}) { // see refuseTry
 		return p.Order
 	}
 	return m.Sender

@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -136,7 +137,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	if w, ok := st.Worker(worker); ok {
 		out.Draining, out.Sandbox, out.LeftOut = w.Draining, display.ShowSandbox(st.Sandbox(worker)), exclusions(st, w)
 	}
-	out.LowestSpotRate = int64(lowestSpotRate(st))
+	out.LowestSpotRate = int64(lowestSpotRate(st, worker))
 	showAttendance(st, worker, out)
 	for i := range a.Auctions {
 		out.Auctions = append(out.Auctions, showAuction(st, &a.Auctions[i]))
@@ -226,13 +227,22 @@ func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 	return out
 }
 
-// lowestSpotRate returns the lowest rate that an open spot pool pays its validators, or 0 if no pool pays one.
-func lowestSpotRate(st *raftfsm.State) (lowest escrow.Credits) {
+// lowestSpotRate returns the lowest rate that the open spot pools of a worker pay their validators, or 0 if none pays one.
+// The pools of a worker that has not registered are unknown. It gets the highest rate, so that it reveals its own only if it must.
+func lowestSpotRate(st *raftfsm.State, worker build.ID) escrow.Credits {
+	w, registered := st.Worker(worker)
+	var rates []escrow.Credits
 	for _, pool := range st.Pools() {
 		closed, _ := st.PoolStanding(pool.Name)
-		if rate := st.SpotRate(pool); !closed && rate > 0 && (lowest == 0 || rate < lowest) {
-			lowest = rate
+		if rate := st.SpotRate(pool); !closed && rate > 0 && (!registered || w.In(pool)) {
+			rates = append(rates, rate)
 		}
 	}
-	return lowest
+	switch {
+	case len(rates) == 0:
+		return 0
+	case !registered:
+		return slices.Max(rates)
+	}
+	return slices.Min(rates)
 }

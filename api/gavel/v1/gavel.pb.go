@@ -5479,7 +5479,7 @@ type Assignments struct {
 	// Blobs of the actions of new leases that the worker probably lacks. Each is sent once, and any may be left out.
 	Inputs         [][]byte     `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	Logs           []*WantedLog `protobuf:"bytes,1020,rep,name=logs,proto3" json:"logs,omitempty"`                                              // left out by earlier releases
-	LowestSpotRate int64        `protobuf:"varint,1140,opt,name=lowest_spot_rate,json=lowestSpotRate,proto3" json:"lowest_spot_rate,omitempty"` // of the farm's open spot pools, or 0; a worker whose rate is higher registers that rate
+	LowestSpotRate int64        `protobuf:"varint,1140,opt,name=lowest_spot_rate,json=lowestSpotRate,proto3" json:"lowest_spot_rate,omitempty"` // of the worker's open spot pools, or 0; a worker whose rate is higher registers that rate
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }

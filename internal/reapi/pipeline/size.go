@@ -130,13 +130,21 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
 	}
 	if rate := escrow.Credits(poolNamed(info, t.Pool).SpotRate); rate > 0 {
-		budget := pool.DefaultBudget(buildsize.Params(info), t, rate)
-		if o.Caps.Budget != nil {
-			budget = min(budget, *o.Caps.Budget)
-		}
-		t.Budget = max(t.Budget, budget)
+		o.coverValidatorsTime(t, pool, buildsize.Params(info), rate)
 	}
 	return nil
+}
+
+// coverValidatorsTime sets the budget in a spot pool. It pays the validators' time as far as the order's limits allow.
+func (o *Order) coverValidatorsTime(t *build.Terms, pool *build.Pool, farm *build.Params, spotRate escrow.Credits) {
+	budget := pool.DefaultBudget(farm, t, spotRate)
+	if o.Caps.Budget != nil {
+		budget = min(budget, *o.Caps.Budget)
+	}
+	if o.Total > 0 {
+		budget = min(budget, o.Total)
+	}
+	t.Budget = max(budget, min(t.Budget, pool.LeastBudget(farm, t))) // a limit below the flat fees stays, and the farm names it
 }
 
 // flatTerms sets a price and a budget in t that do not depend on the run time. It is needed when the order's pool pays

@@ -3,6 +3,7 @@
 package tokenclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -106,9 +107,14 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	}
 	each.Budget = nil
 	least, _, err := each.Terms(info, build.ID{})
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	if pool.SpotRate > 0 { // the front end lowers the pay for the validators' time to fit the limits
+		least.Budget = buildsize.Rules(pool).LeastBudget(buildsize.Params(info), least)
+		t.Budget = cmp.Or(o.Budget, least.Budget)
+	}
+	switch {
 	case t.Budget < least.Budget:
 		return nil, refusal.Malformed("--budget %v is too little for one action, which may cost %v with all fees: raise --budget, or lower --max-price", t.Budget, least.Budget)
 	case o.Total > 0 && o.Total < t.Budget:
