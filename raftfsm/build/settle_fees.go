@@ -110,18 +110,20 @@ const (
 	rentMillis = 3_600_000
 )
 
-// workedMillis returns the median of the running times that the builder and the validators measured. Each time is
-// capped at the farm time between the run's start and its commitment, so that a wrong clock cannot make a build look
-// long.
-func (b *Build) workedMillis() int64 {
-	var times []int64
+// partyTimes returns the running times that the builder and the validators measured, without that of the worker `except`.
+// Each time is capped at the farm time between the run's start and its commitment, so that a wrong clock cannot make a
+// build look long.
+func (b *Build) partyTimes(except ID) (times []int64) {
 	for _, a := range b.parties() {
-		if a.State == AttemptOpened {
+		if a.State == AttemptOpened && a.Worker != except {
 			times = append(times, min(max(0, a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis), a.CommittedAt-a.StartedAt))
 		}
 	}
-	return median(times)
+	return times
 }
+
+// workedMillis returns the median of the running times of the builder and the validators.
+func (b *Build) workedMillis() int64 { return median(b.partyTimes(ID{})) }
 
 // sitsUnstaked reports whether a worker validates this build without having stake locked for it.
 func (b *Build) sitsUnstaked(worker ID) bool {
@@ -145,7 +147,6 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 		took, longer = b.Terms.Size.Millis, 0
 	}
 	spotRate := b.Prices.SpotRateIn(e.Pool, b.Rules)
-	timePay := b.Terms.TimePay(spotRate, took)
 	rent, err := b.Terms.ValueAtRisk.MulDivCeil(took/rentMillis+1, 1_000)
 	must(err) // a day of the greatest value at risk is in range
 	var all []due
@@ -166,6 +167,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 		if f.round == RoundRecheck || !b.Rules.Has(RuleSeatsLeaveHalf) && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
 			held = 0
 		}
+		timePay := b.Terms.TimePay(spotRate, b.spotMillis(f.to))
 		add(f.to, f.round, max(longer*f.amount, f.runs*timePay-f.amount)+held)
 	}
 	first := len(all)

@@ -12,8 +12,8 @@ import (
 const (
 	// DefaultSpotRate is what a spot pool pays a validator for a core-second, unless the admin has set another rate.
 	DefaultSpotRate escrow.Credits = 20_000
-	// PaidMultiple limits the paid time to this multiple of the declared time. Two colluders among three parties set the
-	// median time, and could otherwise sleep until the timeout.
+	// PaidMultiple limits the paid time to this multiple of the declared time. If all parties of a build collude, they
+	// could otherwise sleep until the timeout.
 	PaidMultiple = 4
 	// undeclaredMillis counts as the declared time of a build that declares none.
 	undeclaredMillis = 60_000
@@ -31,6 +31,12 @@ func (x Prices) SpotRateIn(pool *Pool, rules Rules) escrow.Credits {
 // MaxPaidMillis returns the longest time for which a spot pool pays its rate for one run.
 func (t *Terms) MaxPaidMillis() int64 {
 	return min(t.TimeoutMillis, PaidMultiple*cmp.Or(t.Size.Millis, undeclaredMillis))
+}
+
+// spotMillis returns the time for which a spot pool pays a worker: the median of the other parties' times and the declared
+// one. So a worker's own time never raises its pay, and neither does that of one accomplice.
+func (b *Build) spotMillis(worker ID) int64 {
+	return median(append(b.partyTimes(worker), cmp.Or(b.Terms.Size.Millis, undeclaredMillis)))
 }
 
 // TimePay returns the pay for one run of the given length at a spot pool's rate: ⌈rate · cores · time⌉. A run counts

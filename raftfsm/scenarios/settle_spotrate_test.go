@@ -104,19 +104,19 @@ func TestSpotPoolPaysValidatorsForTheirTime(t *testing.T) {
 	}
 }
 
-func TestOneWorkerCannotChangeThePaidTime(t *testing.T) {
-	for _, lie := range []int64{0, 400} {
+func TestTwoColludersGainNothingByStretchingTheirTimes(t *testing.T) {
+	for _, honestSeat := range []uint32{0, 2} {
 		f := spotAlone(t, build.NewestRules)
 		id := f.submit(0, f.timedTerms(100, 1000))
 		f.auctioned(id, prices(8)...)
-		b := f.runsFor(id, 110, func(a *build.Attempt) (string, int64) {
-			if a.Seat == 1 {
-				return "right", lie
+		b := f.runsFor(id, 200, func(a *build.Attempt) (string, int64) {
+			if a.Seat == honestSeat {
+				return "right", 100
 			}
-			return "right", 100
+			return "right", 200
 		})
 		if got := seatPay(b, 1); got != 2*credit {
-			t.Errorf("a validator that says %d s earns %v", lie, got)
+			t.Errorf("beside an honest worker in seat %d, a validator that takes twice as long earns %v", honestSeat, got)
 		}
 	}
 }

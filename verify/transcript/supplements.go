@@ -111,7 +111,7 @@ func (j *judge) supplements(earners []indexedAttempt, left escrow.Credits) []mov
 	}
 	for _, a := range earners {
 		amount := new(big.Int).Mul(again, big.NewInt(int64(j.fee(a))))
-		if byTime := j.timeSupplement(a, took); byTime.Cmp(amount) > 0 {
+		if byTime := j.timeSupplement(a); byTime.Cmp(amount) > 0 {
 			amount = byTime
 		}
 		if a.Round != build.RoundRecheck && (j.staked(a.index) || j.priced(build.RuleSeatsLeaveHalf)) {
@@ -159,13 +159,21 @@ func (j *judge) paysSpotRate() bool {
 	return j.t.Pool.Lane == build.LaneSpot && j.has(build.RuleSpotRate)
 }
 
-// timeSupplement returns by how much a spot pool's rate for the time `took` exceeds a run's fee. It may be below 0.
-func (j *judge) timeSupplement(a indexedAttempt, took int64) *big.Int {
+// timeSupplement returns by how much a spot pool's pay for a run's time exceeds the run's fee. It may be below 0. The time is
+// the median of the declared one and those of the other parties.
+func (j *judge) timeSupplement(a indexedAttempt) *big.Int {
 	if !j.paysSpotRate() {
 		return new(big.Int)
 	}
 	t := &j.b.Terms
-	millis := min(took, t.TimeoutMillis, 4*cmp.Or(t.Size.Millis, 60_000))
+	declared := cmp.Or(t.Size.Millis, 60_000)
+	times := []int64{declared}
+	for _, o := range j.firstParties() {
+		if o.opened() && o.Worker != a.Worker {
+			times = append(times, min(max(0, o.Opening.FinishedWallMillis-o.Opening.StartedWallMillis), o.CommittedAt-o.StartedAt))
+		}
+	}
+	millis := min(lowerMedian(times), t.TimeoutMillis, 4*declared)
 	pay := big.NewInt(int64(cmp.Or(j.b.Prices.SpotRate, 20_000)))
 	pay.Mul(pay, big.NewInt(int64(max(1000, t.Size.CPUMillis)))).Mul(pay, big.NewInt(millis))
 	pay.Add(pay, big.NewInt(999_999)).Div(pay, big.NewInt(1_000_000))
