@@ -310,7 +310,7 @@ func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *g
 	}
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest(), inputs: d.inputs}
 	f.keepWithheld(o, placed.ID)
-	if d.terms.Cached && d.terms.Replaces == (build.ID{}) && placed.ID != d.sent {
+	if (d.terms.Cached || d.terms.Replaces != build.ID{}) && placed.ID != d.sent {
 		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error it counts as joined, which is free too
 		placed.Reused = earlier.GetState() == build.Settled.String()
 		placed.Joined = !placed.Reused

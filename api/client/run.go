@@ -15,6 +15,7 @@ import (
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
+	"gavel/raftfsm/build"
 )
 
 // Stopped reports whether a rate pool ended the command before its timeout, because the command ran far longer
@@ -55,7 +56,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			w.Placed(placed)
 		}
 		placed.inputs.TellStayedHome()
-		t.reserved = placed.reserved
+		t.reserved, t.joined = placed.reserved, placed.Joined
 		r, why, err := f.finish(ctx, placed.ID, t, placed.withJournal(order.Journal, w.Changed))
 		if err != nil {
 			return nil, err
@@ -72,11 +73,17 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if w.Ended != nil {
 			w.Ended(r)
 		}
-		if why != notAgain && !r.Reused && !r.Joined {
-			copy(t.order.replaces[:], id)
+		if why == notAgain && r.Joined && (r.Stopped() || r.Winner == "" && r.Verdict != build.Cancelled.String()) {
+			why = againAlone
+		}
+		if why != notAgain && !r.Reused {
+			copy(t.order.replaces[:], id) // so the requests that shared this try share the next one too
 			paid = r
 		}
 		switch why {
+		case againAlone:
+			f.Tell("the build that this request joined has no result, so it is submitted with this request's own limits: %s", r.Reason)
+			t.order.Cached = false
 		case againCold:
 			f.Tell("%s got different results with and without the warm cache, so the build is submitted again without --warm", strings.Join(r.Poisoned, ", "))
 			t.order.Warm, poisoned = nil, r.Poisoned
@@ -84,11 +91,6 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			f.Tell("%s built a result that more machines contradict than confirm, so the build is submitted again", r.Winner)
 			t.order.Cached = false
 		default:
-			if r.Joined && r.Stopped() { // the limits of the other request allow no further try
-				f.Tell("%s. This request now gets a build of its own", r.Reason)
-				t.order.Cached = false
-				continue
-			}
 			if !r.Reused || !t.order.Cached || !t.order.NoCommit || r.testFailure() == "" {
 				f.tellMissed(placed, r)
 				return r, nil
@@ -129,6 +131,7 @@ const (
 	againInterrupted              // workers stopped responding; the next build has the same terms
 	againCold                     // the warm cache may be wrong; the next build does not use it
 	againContradicted             // most machines got another result; the next build ignores cached results
+	againAlone                    // a joined build has ended at the limits of another request; the next build has this order's limits
 )
 
 // maxInterruptions is the maximum number of times that a build is resubmitted because workers stopped responding.
@@ -137,6 +140,7 @@ const maxInterruptions = 3
 type tries struct {
 	order         *Order // nil if the caller has only the build's id
 	live          bool   // the build got its verdict while the caller was waiting, not before
+	joined        bool   // the build has the terms of another request
 	interruptions int    // builds lost to unresponsive workers since the order was last placed
 	placements    int    // how often the order was placed again
 
@@ -149,6 +153,14 @@ func (t *tries) total() *Total {
 		return nil
 	}
 	return t.order.Total
+}
+
+// checkLimits returns an error if the next try of a joined build may cost more than this order allows.
+func (t *tries) checkLimits(next *build.Terms) error {
+	if o := t.order; t.joined && (o.Budget != nil && next.Budget > *o.Budget || o.MaxPrice != nil && next.Reserve > *o.MaxPrice) {
+		return buildterms.TooLowError{Err: fmt.Errorf("its next try may cost %s credits, which is above this request's limits", next.Budget)}
+	}
+	return nil
 }
 
 // next returns the reason to run the finished build b again, or notAgain. It also counts interruptions in t. The
@@ -200,7 +212,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 			r.addTries(replaces)
 			return r, why, nil
 		}
-		id, t.reserved, err = f.resubmit(ctx, last, t.total())
+		id, t.reserved, err = f.resubmit(ctx, last, &t)
 		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
 		if unsent || errors.Is(err, ErrOverTotal) || errors.As(err, new(buildterms.TooLowError)) || errors.As(err, new(*api.RefusedError)) {
 			r.addTries(replaces)

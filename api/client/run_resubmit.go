@@ -70,22 +70,21 @@ func resultEvicted(refused *api.RefusedError) bool {
 }
 
 // resubmit returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
-// exists yet. The inputs are already uploaded. If total is not nil, resubmit first reserves the replacement's escrow there.
-func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build, total *Total) (id [32]byte, _ *reservation, err error) {
+// exists yet. The inputs are already uploaded. If the order has a Total, resubmit first reserves the replacement's escrow there.
+func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build, tried *tries) (id [32]byte, _ *reservation, err error) {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return id, nil, err
 	}
 	info = proto.CloneOf(info) // its time is updated after each wait
-	if total == nil {
-		id, err = f.submitNextTry(ctx, ended, info)
-		return id, nil, err
-	}
 	t, _, err := nextTerms(ended, info)
+	if err == nil {
+		err = tried.checkLimits(t)
+	}
 	if err != nil {
 		return id, nil, err
 	}
-	reserved, err := total.reserve(ctx, t.Budget+t.Priority)
+	reserved, err := tried.total().reserve(ctx, t.Budget+t.Priority)
 	if err != nil {
 		return id, nil, err
 	}

@@ -87,7 +87,8 @@ type canceller struct {
 	farm         *client.Farm
 	term         *cli.Terminal
 	asJSON       bool
-	everyRequest bool // also cancel the other requests that wait for a build
+	shared       map[[32]byte]bool // if not nil, it collects the builds that go on for another request
+	everyRequest bool              // also cancel the other requests that wait for a build
 }
 
 // cancelAll cancels the account's unfinished builds. It begins with the newest, so that a freed worker does not start a build
@@ -119,6 +120,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 		defer note.Leave() // until then no run can follow the build
 	}
 	var names []string
+	c.shared = map[[32]byte]bool{}
 	for _, note := range notes {
 		b, err := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
 		switch {
@@ -135,7 +137,13 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 	if len(names) == 0 {
 		c.term.Say("no stopped run of this checkout has a build of your account that waits or runs")
 	}
-	return cancelEach(ctx, names, c.cancelUnlessFinished)
+	err = cancelEach(ctx, names, c.cancelUnlessFinished)
+	for _, note := range notes {
+		if c.shared[note.Build] { // this run has left the build, and a second cancellation would take it from the other request
+			note.Remove()
+		}
+	}
+	return err
 }
 
 // cancelNamed cancels the builds that name selects. It is a build id or the name of a job.
@@ -194,6 +202,9 @@ func (c canceller) cancel(ctx context.Context, id [32]byte) error {
 	case err != nil:
 		return cli.NotDone("the build was not cancelled", explainUncancelled(ctx, c.farm.Farm(), id, err))
 	case done.Shared:
+		if c.shared != nil {
+			c.shared[id] = true
+		}
 		c.term.Say("cancelled one request, but build %x goes on: another request of your account waits for it. If that one's client is gone, cancel the build again", id)
 	default:
 		c.term.Say("cancelled %x", id)

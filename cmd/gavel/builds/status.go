@@ -134,7 +134,7 @@ func quotedTitle(o *display.Overview) string {
 
 // summaryLine returns one line with a build's outcome, trust badge, date and command.
 func summaryLine(o *display.Overview) string {
-	fields := []string{string(o.Outcome), o.Badge(), "", o.Line()}
+	fields := []string{string(o.Shown()), o.Badge(), "", o.Line()}
 	if !o.Date.IsZero() {
 		fields[2] = o.Date.Local().Format("2006-01-02 15:04")
 	}

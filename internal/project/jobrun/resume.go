@@ -14,7 +14,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/shortid"
-	"gavel/raftfsm/build"
 )
 
 // runNotes are the files in which a run records its builds.
@@ -153,9 +152,15 @@ func (j journal) cancel(ctx context.Context, of *Task, note *Note, b *gavelv1.Bu
 		note.Remove()
 		return
 	}
-	_, err := j.task.Farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: note.Build})
+	done, err := j.task.Farm.Cancel(ctx, note.Build)
 	if err == nil {
 		note.Remove()
+	}
+	if err == nil && done.Shared {
+		j.run.notes.say("%s: build %s of a stopped run goes on, because another request waits for it", of.Name, shortid.Of(note.Build))
+		return
+	}
+	if err == nil {
 		j.run.notes.say("%s: cancelled build %s of a stopped run, because this run replaces it", of.Name, shortid.Of(note.Build))
 		return
 	}
