@@ -11,6 +11,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+const validatorsGetLess = "the validators may not be paid for all of their time"
+
 // fitToBalance changes a draft (a build about to be submitted) so that the given balance covers it, and tells the user.
 // It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
 // cheap enough.
@@ -19,7 +21,7 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 		return false
 	}
 	if budget := balance - d.terms.Priority; budget >= d.leastBudget() {
-		f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so the validators may not be paid for all of their time", balance, d.terms.Budget, d.pool.Name)
+		f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, validatorsGetLess)
 		d.terms.Budget = budget
 		return true
 	}
@@ -42,6 +44,8 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 	told := "the maximum price is lowered to " + t.Reserve.String()
 	if fitted.rules.Lane == build.LaneRate {
 		told = "pool " + t.Pool + " runs the build, with a time limit of " + words.LastingMillis(fitted.rules.LimitMillis(t))
+	} else if fitted.rules.DefaultBudget(buildsize.Params(d.info), t, escrow.Credits(fitted.pool.SpotRate)) > t.Budget {
+		told += ", and " + validatorsGetLess
 	}
 	f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes

@@ -74,7 +74,7 @@ lists the latest 4,096 builds that have ended.`,
 func showBuilds(ctx context.Context, f *client.Farm, term *cli.Terminal, list []*client.Listed) error {
 	var rows []ui.BuildCell
 	for _, l := range list {
-		rows = append(rows, ui.BuildCell{Overview: f.OverviewOf(ctx, l), ID: l.Build, Verdict: l.Verdict, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
+		rows = append(rows, ui.BuildCell{Overview: f.OverviewOf(ctx, l), ID: l.Build, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
 	}
 	ui.NameCell(ctx, f, rows)
 	err := ui.BuildCells(rows).Print(term)

@@ -103,7 +103,7 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 	}
 	var rows []ui.BuildCell
 	for _, r := range recent {
-		rows = append(rows, ui.BuildCell{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
+		rows = append(rows, ui.BuildCell{Overview: r.Overview, ID: r.Build, Submitted: r.Submitted})
 	}
 	ui.NameCell(ctx, f, rows)
 	if cli.IsTerminal(call.Term.Out) {

@@ -439,6 +439,7 @@ func (r reportPrinter) writeExpected(term *cli.Terminal, delivered bool) {
 // request's earlier tries.
 func (r reportPrinter) writeBill(term *cli.Terminal) {
 	if r.Bill == nil {
+		r.writeCost(term)
 		return
 	}
 	term.Print("  the bill, as rate × cores × (time + the pool's fixed part):")
@@ -461,4 +462,17 @@ func (r reportPrinter) writeBill(term *cli.Terminal) {
 		total += *try.Overview.Cost
 	}
 	term.Print("    total     %s credits", escrow.Credits(total))
+}
+
+// writeCost prints the cost of a request whose pool has no itemised bill.
+func (r reportPrinter) writeCost(term *cli.Terminal) {
+	if r.Overview == nil || r.Overview.Cost == nil || r.Payment == nil || *r.Overview.Cost <= 0 {
+		return
+	}
+	cost, builder := escrow.Credits(*r.Overview.Cost), escrow.Credits(max(0, *r.Payment))
+	rest := "the validators and other fees"
+	if len(r.Replaces) > 0 {
+		rest = "the validators, other fees and earlier tries"
+	}
+	term.Print("  it cost %s credits: %s for the builder, and %s for %s", cost, builder, cost-builder, rest)
 }

@@ -61,13 +61,16 @@ type Named struct {
 	Report *client.Report
 }
 
-// Find connects to the farm and finds a build that has a result. The caller closes the farm unless there is an error.
+// Find connects to the farm and finds the newest try of a request, which must have a result. The caller closes the farm unless there is an error.
 func Find(ctx context.Context, at *logins.Place, key, digits string) (_ *Named, err error) {
 	n := &Named{}
 	if n.Farm, err = client.ConnectAt(ctx, at, key); err != nil {
 		return nil, err
 	}
 	if n.ID, err = n.Farm.Build(ctx, digits); err == nil {
+		n.ID, err = n.Farm.LastTry(ctx, n.ID)
+	}
+	if err == nil {
 		n.Report, err = n.Farm.Report(ctx, n.ID)
 	}
 	switch r := n.Report; {

@@ -228,7 +228,10 @@ func keepBooks(ctx context.Context, call *connect.Call, newest uint64, books *st
 		switch last := time.Now().After(until) || ctx.Err() != nil; {
 		case err == nil && !report.Clean(), err != nil && last:
 			return nil, showAudit(call.Term, report, err, call.JSON)
-		case err == nil && (last || books.Covers(newest)):
+		case err == nil && books.Covers(newest):
+			return report, nil
+		case err == nil && last:
+			call.Term.Say("The farm has not yet published the newest part of its log. The statement lacks the builds that settled after the time below, so it may differ from the balance.")
 			return report, nil
 		}
 		retry.Pause(ctx, publishingPause)

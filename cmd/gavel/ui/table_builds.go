@@ -19,7 +19,7 @@ import (
 // BuildCell is a row of a list of builds. Account, Pool and Worker may be empty.
 type BuildCell struct {
 	*display.Overview
-	ID, Verdict           string
+	ID                    string
 	Account, Pool, Worker string
 	// Submitted is when the build was submitted. It gives the age of a build that has no result, and therefore no date.
 	Submitted time.Time

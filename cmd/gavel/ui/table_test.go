@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
 )
@@ -93,7 +94,7 @@ func TestBuilds(t *testing.T) {
 	table := BuildCells([]BuildCell{
 		{ID: id, Overview: &display.Overview{Outcome: display.Failed, Trust: display.Reproduced, ReproducedBy: 2, Name: "app", Command: []string{"make", "all"}, Date: ago, TotalMillis: 1234}},
 		{ID: id, Overview: &display.Overview{Outcome: display.Passed, Trust: display.ForgerCaught, Name: "A shift of 3 actions", Date: ago, TotalMillis: 61_400, Cost: new(int64(3_300_000))}},
-		{ID: id, Overview: &display.Overview{Outcome: display.Failed}, Verdict: "cancelled", Submitted: ago.Add(-time.Hour)},
+		{ID: id, Overview: (&display.Facts{Build: &gavelv1.Build{Verdict: "cancelled"}}).Whole(), Submitted: ago.Add(-time.Hour)},
 	})
 	const want = `BUILD     OUTCOME    TRUST            AGE  TIME  COST  NAME AND COMMAND
 1a2b3c4d  failed     reproduced by 2   1h  1.2s        app: make all

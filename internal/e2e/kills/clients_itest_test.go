@@ -112,8 +112,16 @@ func (r *request) checkReports(f *farmtest.Farm) {
 	if len(slices.Compact(builds)) != 1 || shown != 0 && shown != *now.Overview.Cost || shown == 0 && len(r.clients) > 1 {
 		f.T.Errorf("%q: its clients show %d for the builds %.12s, and gavel status shows %d", r.script, shown, builds, *now.Overview.Cost)
 	}
-	if strings.HasPrefix(r.script, "sleep 11") && len(now.Replaces) == 0 {
-		f.T.Errorf("%q has no earlier try", r.script)
+	if !strings.HasPrefix(r.script, "sleep 11") {
+		return
+	}
+	if len(now.Replaces) == 0 {
+		f.T.Fatalf("%q has no earlier try", r.script)
+	}
+	for _, command := range [][]string{{"wait"}, {"logs"}, {"verify"}, {"download", "-o", f.T.TempDir()}} {
+		if code, _, said := farmtest.Call(f.T.Context(), append(command, now.Replaces[0].Build, "--farm", f.Dir)...); code != client.ExitDone {
+			f.T.Errorf("gavel %s with the id of the first try gives %d: %s", command[0], code, said)
+		}
 	}
 }
 
