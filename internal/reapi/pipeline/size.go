@@ -137,7 +137,7 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 
 // coverValidatorsTime sets the budget in a spot pool. It pays the validators' time as far as the order's limits allow.
 func (o *Order) coverValidatorsTime(t *build.Terms, pool *build.Pool, farm *build.Params, spotRate escrow.Credits) {
-	budget := pool.DefaultBudget(farm, t, spotRate)
+	budget := max(t.Budget, pool.DefaultBudget(farm, t, spotRate))
 	if o.Caps.Budget != nil {
 		budget = min(budget, *o.Caps.Budget)
 	}
