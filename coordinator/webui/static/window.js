@@ -64,7 +64,7 @@ function watch() {
   if (toggle.hidden || paused || document.hidden) return;
   source = new EventSource(location.pathname + location.search);
   source.addEventListener("reader", event => {
-    if (event.data !== (document.querySelector(".reader form span")?.textContent ?? "")) location.reload();
+    if (event.data !== (document.querySelector(".reader form a")?.textContent ?? "")) location.reload();
   });
   source.addEventListener("main", event => {
     say("Live", "good", "Pause the updates");
