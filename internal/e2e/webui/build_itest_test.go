@@ -119,7 +119,7 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 	b.shows("#lines", "still at work")
 	eval[bool](b, `window.field = document.querySelector("main [name=q]"), field.value = "typed", field.focus(), true`)
 	s.farm.Cli(0, "cancel", running)
-	b.shows("#standing", "failed")
+	b.shows("#standing", "cancelled")
 	if !eval[bool](b, `window.field === document.activeElement && field.value === "typed"`) {
 		t.Error("the updates took the focus or what was typed")
 	}
