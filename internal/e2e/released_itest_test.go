@@ -67,9 +67,13 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Audits()
 			var status cluster.ClusterReport
 			f.Ask(&status, "cluster", "status")
-			if settings, err := newfarm.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (status.Rules == uint32(build.NewestRules)) {
+			settings, err := newfarm.ReadSettings(farmdir.Dir(f.Dir))
+			switch rules := build.Rules(status.Rules); {
+			case rules == build.RulesSized: // they still take builds, so gavel up leaves the switch to the admin
+				f.Submit(farmtest.Honest).Report(client.ExitDone)
+			case err != nil || settings.Private != (rules == build.NewestRules):
 				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", status.Rules, settings, err)
-			} else if !settings.Private {
+			case !settings.Private:
 				refusesNewBuilds(t, f)
 			}
 			var now cluster.RulesReport
