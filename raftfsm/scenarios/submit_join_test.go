@@ -28,8 +28,10 @@ func TestARepeatedRequestJoinsTheBuild(t *testing.T) {
 	terms.DeadlineMillis++
 	terms.Budget = 100_000 * credit // a request that joins needs no credits
 	again := f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})
-	if f.must(again) != id || f.must(again) != id || f.build(id).Waiting() != 2 {
-		t.Fatalf("%d requests wait for the build", f.build(id).Waiting())
+	for range 2 { // a client sends a command again if it has got no answer
+		if f.must(again) != id || f.build(id).Waiting() != 2 {
+			t.Fatalf("%d requests wait for the build", f.build(id).Waiting())
+		}
 	}
 	if b := f.runsFor(id, 2, after(2)); f.left(0, before) != b.Cost() || len(f.state().Builds()) != 1 {
 		t.Errorf("the account has paid %v for a build of %v", f.left(0, before), b.Cost())
@@ -70,7 +72,8 @@ func TestARequestJoinsOnlyWhatTheCacheWouldShare(t *testing.T) {
 		t.Error("a request joins the build of another account")
 	}
 	old := spotAlone(t, build.RulesSized)
-	if terms := old.cachedTerms(); old.submit(0, terms) == old.submit(0, terms) {
+	terms := old.cachedTerms()
+	if first := old.submit(0, terms); old.submit(0, terms) == first {
 		t.Error("a request joins under rules 13")
 	}
 }
