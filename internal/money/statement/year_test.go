@@ -12,7 +12,6 @@ import (
 	"reflect"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -158,12 +157,11 @@ func BenchmarkStatement(b *testing.B) {
 	}
 }
 
-// BenchmarkStatementOfABusyMonth reports the processor time for each build of the month, which must not grow with their number.
+// BenchmarkStatementOfABusyMonth reports the time for each build of the month, which must not grow with their number.
 func BenchmarkStatementOfABusyMonth(b *testing.B) {
 	for _, builds := range []int{100, 10_000} {
 		b.Run(fmt.Sprint(builds), func(b *testing.B) {
 			f := newFarm(b, slices.Repeat([]time.Time{day(1, 1)}, builds)...)
-			before := processorTime()
 			for b.Loop() {
 				books, purposes := f.statement(b, 1, f.states, nil).books, map[raftfsm.ID]api.Purpose{}
 				for i, id := range books.Builds() {
@@ -172,15 +170,9 @@ func BenchmarkStatementOfABusyMonth(b *testing.B) {
 				books.Name(purposes)
 				books.Projects(purposes)
 			}
-			b.ReportMetric(float64((processorTime()-before).Microseconds())/float64(b.N*builds), "µs/build")
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*builds), "µs/build")
 		})
 	}
-}
-
-func processorTime() time.Duration {
-	var u syscall.Rusage
-	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func TestWhereAStatementBegins(t *testing.T) {
