@@ -32,16 +32,15 @@ func (f *follower) read(ctx context.Context, file *os.File) {
 		return
 	}
 	defer file.Close()
-	head := make([]byte, len(f.first))
-	if _, err := file.ReadAt(head, 0); err != nil || !bytes.Equal(head, f.first) { // Bazel has started again
+	if f.hasRestarted(file) {
 		f.finish()
 	}
 	if _, err := file.Seek(f.offset, io.SeekStart); err != nil {
 		return
 	}
-	for lines := bufio.NewReader(file); ctx.Err() == nil; {
+	for lines := bufio.NewReaderSize(oneInvocation{f, file}, readBytes); ctx.Err() == nil; {
 		line, err := lines.ReadBytes('\n')
-		if err != nil { // Bazel has not written the rest of the line yet
+		if err != nil { // Bazel has not written the rest of the line yet, or has started again
 			return
 		}
 		if f.offset == 0 {
@@ -50,6 +49,31 @@ func (f *follower) read(ctx context.Context, file *os.File) {
 		f.offset += int64(len(line))
 		f.publish(ctx, line)
 	}
+}
+
+// hasRestarted reports whether Bazel has started again, so that the file belongs to another invocation.
+func (f *follower) hasRestarted(file *os.File) bool {
+	head := make([]byte, len(f.first))
+	_, err := file.ReadAt(head, 0)
+	return err != nil || !bytes.Equal(head, f.first)
+}
+
+// readBytes is the size of one read. Each is followed by a read of the first line.
+const readBytes = 64 << 10
+
+// oneInvocation reads a file only as long as it belongs to the follower's invocation. Bazel may empty the file and
+// write it anew between two reads.
+type oneInvocation struct {
+	*follower
+	file *os.File
+}
+
+func (r oneInvocation) Read(p []byte) (int, error) {
+	n, err := r.file.Read(p)
+	if r.hasRestarted(r.file) {
+		return 0, io.EOF
+	}
+	return n, err
 }
 
 func (f *follower) publish(ctx context.Context, line []byte) {
