@@ -41,8 +41,8 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 	@bin/demo/gavel doctor || test $$? = 1 # without a full sandbox, the tests that need one are left out and counted
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	@mkdir -p bin && : >bin/skipped
-	$(GO) test $(NO_C_ZSTD) -vet=off -count=1 ./internal/e2e
-	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(NO_C_ZSTD) -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
+	$(GO) test -vet=off -count=1 ./internal/e2e
+	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
 	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call longtest.Slow, and the packages that docs/CONTRIBUTING.md lists. make test QUICK= runs them too, and so does CI."
 	@awk -F '\t' '{ n[$$1]++ } END { for (need in n) printf "Skipped: %d of the tests, because this machine refuses %s. bin/skipped names them.\n", n[need], need }' bin/skipped
 	@touch bin/tested
@@ -50,7 +50,7 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 ready:
 	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
 	@test -e bin/demo/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 3 minutes with two processors; the next time it takes seconds."
-	$(GO) build $(NO_C_ZSTD) -ldflags "-s -w" -o bin/demo/gavel ./cmd/gavel
+	$(GO) build -ldflags "-s -w" -o bin/demo/gavel ./cmd/gavel
 
 ## After each change
 

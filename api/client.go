@@ -62,8 +62,18 @@ type Options struct {
 	Recoveries func() []build.ID
 	// TakesInputs makes Client.Work also request the inputs of new assignments (Assignments.Inputs).
 	TakesInputs bool
+	// SeparateBulk sends blobs and logs over a connection of their own, so that they delay no other call on a slow line.
+	SeparateBulk bool
 	// Sandbox describes the worker's release and sandbox. Client.Work sends it to the coordinator. It may be nil.
 	Sandbox *gavelv1.Sandbox
+	// MoreEndpoints, unless nil, returns further addresses. The client calls it whenever it looks for a coordinator, so a
+	// running program can follow a farm that has moved.
+	MoreEndpoints func() []string
+	// Contact, unless nil, is called after the client has looked for a coordinator at the given addresses. The error is nil
+	// if one has answered. With Follow, a client without a connection looks every second.
+	Contact func(addresses []string, err error)
+
+	pinned bool // the client dials only Endpoints
 }
 
 // Client sends calls to one cluster, through any of its coordinators. It is safe for concurrent use.
@@ -115,6 +125,8 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	}
 	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs, sandbox: o.Sandbox}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Timeout, o.Dial, c.greet)
+	c.conn.more, c.conn.contact, c.conn.pinned = o.MoreEndpoints, o.Contact, o.pinned
+	c.conn.separateBulk = o.SeparateBulk
 	c.farm = gavelv1.NewFarmClient(c.conn)
 	c.conn.addEndpoints(addressesOf(o.Rosters))
 	if len(o.CoordinatorKeys) > 0 && o.ReadGenesis == nil {

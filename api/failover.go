@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +34,11 @@ type failover struct {
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
 	given     int // the first `given` endpoints come from Options; the rest were discovered
+	// These are MoreEndpoints, Contact, SeparateBulk and pinned of Options.
+	more         func() []string
+	contact      func([]string, error)
+	separateBulk bool
+	pinned       bool
 
 	mu        sync.Mutex // guards the fields below
 	racing    *race      // the running race (parallel connection attempts), or nil
@@ -92,7 +98,13 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 		}
 		r, own := f.joinRace(tried)
 		if own {
+			if f.more != nil {
+				f.addEndpoints(f.more())
+			}
 			err = f.runRace(ctx, tried, limit)
+			if err == nil || len(tried) == 0 && ctx.Err() == nil && err != errClosed {
+				f.reportContact(err)
+			}
 			f.finishRace(r, err, ctx.Err() == nil)
 			if err != nil {
 				return nil, 0, nil, err
@@ -115,6 +127,16 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 	}
 }
 
+func (f *failover) reportContact(err error) {
+	if f.contact == nil {
+		return
+	}
+	f.mu.Lock()
+	addresses := slices.Clone(f.endpoints)
+	f.mu.Unlock()
+	f.contact(addresses, err)
+}
+
 // tryPick returns a ready connection to a coordinator, the endpoint's index, and the call options. Unlike pick, it does
 // not wait: the connection is nil if none is ready.
 func (f *failover) tryPick(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
@@ -128,8 +150,7 @@ func (f *failover) tryPick(method string, tried map[int]bool) (*link, int, []grp
 	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
 		return conn, at, nil, nil
 	case method == gavelv1.Membership_Backup_FullMethodName: // the token for a backup must be valid at this coordinator only
-		who := cmp.Or(conn.who.Load(), new(build.ID))
-		return conn, at, []grpc.CallOption{grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer))}, nil
+		return conn, at, []grpc.CallOption{grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(conn.id()), f.creds.signer))}, nil
 	}
 	return conn, at, f.credentials(), nil
 }
@@ -151,12 +172,12 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: infoTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxAnswerBytes), grpc.MaxCallSendMsgSize(MaxListMessageBytes)),
 	}
-	l, open := &link{socket: server}, f.dialer
+	l, open := &link{socket: server, bulk: bulkLink{opening: make(chan struct{}, 1)}}, f.dialer
 	if open == nil {
 		open = l.dialerFor(endpoint)
 	}
 	var err error
-	l.ClientConn, err = grpc.NewClient(endpoint, grpctuning.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(open)))...)...)
+	l.ClientConn, err = grpc.NewClient(endpoint, grpctuning.Client(farmtls.Loopback(endpoint), append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(open)))...)...)
 	return l, err
 }
 
@@ -191,7 +212,7 @@ func (f *failover) tryEach(ctx context.Context, method string, perTry time.Durat
 		conn, at, opts, err := f.pick(ctx, method, tried, limit)
 		picked := err == nil
 		if picked {
-			err = attempt(ctx, attemptTimeout(ctx, perTry), func(ctx context.Context) error { return try(ctx, conn.ClientConn, opts) })
+			err = attempt(ctx, attemptTimeout(ctx, perTry), func(ctx context.Context) error { return try(ctx, f.connFor(ctx, conn, method), opts) })
 		}
 		if isCut(err) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			if picked {

@@ -31,7 +31,7 @@ func (f *failover) watch(ctx context.Context) {
 			}
 			asking.Go(func() {
 				if !respondsInTime(ctx, conn) && f.anotherResponds(ctx, at) && !f.respondsOnNewConn(ctx, at) && ctx.Err() == nil {
-					conn.socket.cut()
+					conn.cut()
 				}
 			})
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -24,6 +25,31 @@ type link struct {
 	// polled is when the server last answered a membership poll (Client.askRosters). Such an answer counts as a health
 	// check.
 	polled atomic.Pointer[time.Time]
+	bulk   bulkLink
+}
+
+// id returns the server's id, or zero if the server does not report it.
+func (l *link) id() build.ID { return *cmp.Or(l.who.Load(), new(build.ID)) }
+
+// cut breaks the link's connections. Their calls fail as if the server were gone.
+func (l *link) cut() {
+	l.socket.cut()
+	if second := l.bulk.conn.Load(); second != nil {
+		second.cut()
+	}
+}
+
+// Close closes the link's connections.
+func (l *link) Close() error {
+	if second := l.bulk.conn.Load(); second != nil {
+		_ = second.Close() // it fails only if it is closed already
+	}
+	return l.ClientConn.Close()
+}
+
+// owns reports whether conn is one of the link's connections.
+func (l *link) owns(conn *grpc.ClientConn) bool {
+	return l != nil && (l.ClientConn == conn || l.bulk.conn.Load().owns(conn))
 }
 
 // untilProbe returns the time until the server's next health check is due. The check is postponed whenever the server
@@ -61,7 +87,7 @@ func (f *failover) restrictTo(members []build.Coordinator) {
 	f.members = members
 	for _, l := range slices.Concat(f.conns, f.replaced) {
 		if l != nil && !l.isMember(members) {
-			l.socket.cut()
+			l.cut()
 		}
 	}
 }
@@ -72,7 +98,7 @@ func (f *failover) addEndpoints(endpoints []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range endpoints {
-		if e == "" || slices.Contains(f.endpoints, e) {
+		if e == "" || f.pinned || slices.Contains(f.endpoints, e) {
 			continue
 		}
 		if len(f.endpoints) < MaxEndpoints {

@@ -34,7 +34,7 @@ func (l failoverStream) RecvMsg(m any) error {
 	l.from.renewTokenAfter(err)
 	if retryable(err) && l.conn.GetState() == connectivity.Ready {
 		l.from.mu.Lock()
-		at := slices.IndexFunc(l.from.conns, func(c *link) bool { return c != nil && c.ClientConn == l.conn })
+		at := slices.IndexFunc(l.from.conns, func(c *link) bool { return c.owns(l.conn) })
 		l.from.mu.Unlock()
 		if at >= 0 && l.from.known() > 1 {
 			_, _, _, _ = l.from.pick(l.ctx, "", map[int]bool{at: true}, infoTimeout) // if no other coordinator answers, keep this one

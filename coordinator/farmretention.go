@@ -84,10 +84,10 @@ func (n *node) learnRetention(ctx context.Context, duties *farmtasks.Duties, ask
 	records := map[build.ID][]byte{}
 	for _, p := range n.links.Others() {
 		calls.Go(func() {
-			record := n.members.introduceTo(ctx, p).GetRetention()
+			answer, _ := n.members.introduceTo(ctx, p) // a silent peer has no record
 			mu.Lock()
 			defer mu.Unlock()
-			records[p.ID] = record
+			records[p.ID] = answer.GetRetention()
 		})
 	}
 	calls.Wait()

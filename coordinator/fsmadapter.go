@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -31,11 +34,29 @@ var _ consensus.FSM = machine{}
 // Apply applies one entry and returns []build.Outcome, one for each command.
 func (m machine) Apply(l *raft.Log) any {
 	defer exitAtOtherDraft()
+	runAll(m.SignatureChecks(l.Data))
 	outcomes := m.FSM.Apply(l.Index, l.Data)
 	m.hashes.Add(m.Applied())
 	m.Read(func(s *raftfsm.State) { m.outage.Hear(s, l.Data, outcomes) })
 	m.states.Capture(m.FSM.Snapshot)
 	return outcomes
+}
+
+// runAll runs functions on all processors, one of them the caller's. Entries are applied one at a time, but their
+// signatures can be verified side by side, and while others read the state.
+func runAll(all []func()) {
+	var next atomic.Int64
+	work := func() {
+		for i := next.Add(1) - 1; i < int64(len(all)); i = next.Add(1) - 1 {
+			all[i]()
+		}
+	}
+	var others sync.WaitGroup
+	for range min(len(all), runtime.GOMAXPROCS(0)) - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
 }
 
 // exitAtOtherDraft recovers a raftfsm.OtherDraft panic, prints it as a one-line error, and exits the process at once.

@@ -6,8 +6,12 @@ import (
 	"os/exec"
 	"testing"
 
+	"gavel/api/seal"
+	"gavel/internal/testkit/fsmtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 func TestOtherDraftEndsWithOneSentence(t *testing.T) {
@@ -38,6 +42,36 @@ func TestWhichAssignmentsExpire(t *testing.T) {
 	} {
 		if got := expiresBefore(&build.Build{State: c.state, Attempts: []build.Attempt{c.attempt}}, 100); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestSignaturesAreCheckedBeforeApply(t *testing.T) {
+	asker, stranger := fsmtest.Key("asker"), fsmtest.Key("stranger")
+	g := fsmtest.NewGenesis(build.Pool{Name: "pool", Lane: build.LaneHouse, Domain: build.DomainMachine})
+	g.Operators = []build.Admit{{Operator: "house"}}
+	sealKey, err := seal.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	fsmtest.AddCoordinator(g, "coordinator", "c1", "house", sealKey.Public())
+	fsmtest.AddFounders(g, escrow.Requester, asker)
+	d := fsmtest.Start(t, g)
+	var commands []build.Command
+	for range 20 {
+		commands = append(commands, d.Command(asker, build.TypeCancel, &build.Cancel{}))
+	}
+	commands[7].Signature = commands[8].Signature
+	commands = append(commands, d.Command(stranger, build.TypeCancel, &build.Cancel{}))
+	entry := wire.Encode(&build.Batch{Commands: commands})
+	checks := d.FSM.SignatureChecks(entry)
+	runAll(checks)
+	if left := d.FSM.SignatureChecks(entry); len(checks) != 20 || len(left) != 1 {
+		t.Errorf("%d checks leave %d, want 20 that leave the forged one", len(checks), len(left))
+	}
+	for i, out := range d.Apply(commands...) {
+		if (out.Code == build.CodeBadSignature) != (i == 7) {
+			t.Errorf("command %d: code %d: %s", i, out.Code, out.Detail)
 		}
 	}
 }

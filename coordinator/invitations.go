@@ -35,7 +35,13 @@ func lastEnds(invitations []build.JoinInvitation) (ends []invitationEnd) {
 
 // invitationEnds returns the ends of the farm's reusable invitations that are not revoked. The state keeps an expired
 // invitation only while it has workers, and stops listing it when it forgets a used or revoked one that expired later.
-func invitationEnds(st *raftfsm.State) []invitationEnd { return lastEnds(st.ReusableInvitations(0)) }
+func invitationEnds(st *raftfsm.State) []invitationEnd {
+	var invitations []build.JoinInvitation
+	for _, r := range st.ReusableInvitations(0) {
+		invitations = append(invitations, r.Invitation)
+	}
+	return lastEnds(invitations)
+}
 
 func (e invitationEnd) near(now time.Time) bool { return e.at.Sub(now).Abs() < invitationNotice }
 

@@ -12,8 +12,10 @@ import (
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/verify/keys"
 )
 
 // membership keeps a node's peers and Raft's configuration in sync with the rosters.
@@ -23,18 +25,27 @@ type membership struct {
 	founders   []build.Coordinator
 	configured map[build.ID]build.Addresses
 	chain      *members.Chain
+	book       *members.AddressBook
+	ownMove    members.Move
+	contact    daemon.Contact
 	raft       atomic.Pointer[consensus.Node] // nil until Raft runs
 	copying    atomic.Pointer[string]         // the candidate's current activity, for status messages
 	refreshing sync.Mutex                     // keeps an older list of peers from replacing a newer one
 }
 
 // openMembership loads the coordinators that the node knew when it last stopped.
-func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
+func (n *node) openMembership(g *raftfsm.Genesis, signer *keys.Signer) (err error) {
 	c := &n.config
+	self := signer.ID
 	m := &membership{node: n, self: self, founders: g.Coordinators, configured: make(map[build.ID]build.Addresses)}
 	if m.chain, err = members.OpenChain(c.Dir, g); err != nil {
 		return err
 	}
+	if err := m.openMoves(signer); err != nil {
+		return err
+	}
+	m.contact.Host = c.Host
+	m.contact.Log = n.log
 	if !m.joined() || !c.Prepared && !m.restored() {
 		if err := isMember(g, c.Name, self); err != nil {
 			return fmt.Errorf("%w (the key is %s)", err, c.Key)
@@ -69,7 +80,7 @@ func (m *membership) restored() bool {
 func (m *membership) refresh() error {
 	m.refreshing.Lock()
 	defer m.refreshing.Unlock()
-	k := members.Knowledge{Self: m.self, Founders: m.founders, Configured: m.configured}
+	k := members.Knowledge{Self: m.self, Founders: m.founders, Configured: m.configured, Moves: m.book.Others()}
 	m.node.fsm.Read(func(s *raftfsm.State) { k.Rosters, k.Listed, k.Version = s.Rosters(), s.Members(), s.RosterVersion() })
 	if err := m.chain.Extend(k.Rosters); err != nil {
 		m.node.log.Warn("cannot keep the rosters", "error", err)

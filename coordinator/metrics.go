@@ -31,6 +31,7 @@ type metrics struct {
 	queued   *prometheus.HistogramVec
 	lookups  *prometheus.CounterVec
 	synced   func(time.Duration) // records the duration of a write to Raft's log; may be nil
+	ended    func()              // Surroundings.Called; may be nil
 
 	mu   sync.Mutex
 	ends []build.ID    // builds that have settled and are not counted yet
@@ -49,8 +50,8 @@ var queueBounds = []float64{0.1, 0.5, 1, 2.5, 5, 15, 30, 60, 120, 300, 900, 3600
 // are neither hits nor misses.
 var lookupResults = map[codes.Code]string{codes.OK: "hit", codes.NotFound: "miss"}
 
-func newMetrics(c *Config) *metrics {
-	m := &metrics{news: make(chan struct{}, 1)}
+func newMetrics(c *Config, ended func()) *metrics {
+	m := &metrics{ended: ended, news: make(chan struct{}, 1)}
 	if c.MetricsListen == "" {
 		return m
 	}
@@ -97,6 +98,9 @@ func (m *metrics) stream(server any, s grpc.ServerStream, call *grpc.StreamServe
 }
 
 func (m *metrics) called(method string, began time.Time, err error) {
+	if m.ended != nil {
+		m.ended()
+	}
 	if m.registry == nil {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/grpctuning"
 	"gavel/coordinator/consensus"
@@ -36,7 +37,7 @@ func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, d
 	id := build.AccountID(signer.PublicPKIX())
 	self := members.Member{ID: id, Name: c.Name, Address: c.self().Address, RaftID: members.RaftID(g.Coordinators, id), RaftAddress: c.self().RaftAddress}
 	return &peers{members.NewSet(self, func(m members.Member) (*grpc.ClientConn, error) {
-		return grpc.NewClient(m.Address, grpctuning.Client(
+		return grpc.NewClient(m.Address, grpctuning.Client(farmtls.Loopback(m.Address),
 			dialing,
 			e.toPeer(m),
 			grpc.WithPerRPCCredentials(api.NewCredentials(e.cluster, api.AudienceNode(m.ID), signer)),

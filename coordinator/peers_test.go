@@ -19,7 +19,7 @@ import (
 func TestCoordinatorsCallEachOtherWithoutTheProxy(t *testing.T) {
 	const variable = "GAVEL_TEST_PEER"
 	if address := os.Getenv(variable); address != "" { // gRPC reads HTTPS_PROXY once, so the caller is a new process
-		conn, err := grpc.NewClient(address, grpctuning.Client(Surroundings{}.dialOption(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		conn, err := grpc.NewClient(address, grpctuning.Client(false, Surroundings{}.dialOption(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 		check(t, err)
 		defer conn.Close()
 		_, err = grpc_health_v1.NewHealthClient(conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})

@@ -33,8 +33,10 @@ var ErrRemoved = errors.New("this coordinator was removed from the cluster. To u
 // removedName is the file that a node leaves in its directory when it learns of its removal.
 const removedName = "removed"
 
-// Removed reports whether the node in dir has stopped because it was removed.
-func Removed(dir string) bool { return exists(filepath.Join(dir, removedName)) }
+// Removed reports whether the node in dir has stopped for good, because it was removed or is an old copy.
+func Removed(dir string) bool {
+	return exists(filepath.Join(dir, removedName)) || exists(filepath.Join(dir, oldCopyName))
+}
 
 // MarkRemoved writes the marker file that says that the node in dir was removed from the cluster. See Removed.
 func MarkRemoved(dir string) error {
@@ -54,11 +56,12 @@ func (e *membershipServer) Introduce(ctx context.Context, in *gavelv1.IntroduceR
 	if malformed != nil {
 		return nil, status.Error(codes.InvalidArgument, malformed.Error())
 	}
+	e.takeMoves(caller, in.Moves)
 	current, listed := e.raft.Load().LeadsCurrent(), false
 	_ = e.refresh() // the follow loop repeats the refresh and logs any error
 	e.node.fsm.Read(func(s *raftfsm.State) { _, listed = s.Member(caller) })
 	_, needed := e.node.links.Peer(caller)
-	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed, Retention: e.node.stores.keeper.Record()}, nil
+	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed, Retention: e.node.stores.keeper.Record(), Moves: e.knownMoves()}, nil
 }
 
 // everJoined reports whether an account belongs to a coordinator, including a
@@ -73,26 +76,35 @@ func (m *membership) everJoined(id build.ID) (joined bool) {
 
 // introduce exchanges rosters with the peers until ctx ends or the leader dismisses this node.
 func (m *membership) introduce(ctx context.Context) {
-	shown := make(map[build.ID]int) // how many rosters each peer has accepted
+	shown := make(map[build.ID]int)   // how many rosters each peer has accepted
+	told := make(map[build.ID]string) // the moves that each peer has accepted
+	trouble := m.node.warner("cannot read the coordinators' new addresses")
 	doubt := m.node.warner("a peer says that the farm was recovered without this coordinator, by a key that is not known here as the admin's; if that is true, stop this one for good")
 	for {
+		trouble(m.book.Reload()) // the follow loop applies it
+		_, led := m.raft.Load().Leader()
 		changed := m.node.links.Changed()
 		self, others := m.node.links.Now()
-		_, led := m.raft.Load().Leader()
 		version := len(m.chain.Rosters())
+		moves := string(m.knownMoves())
+		failures := make([]error, len(others))
 		answers := make([]*gavelv1.IntroduceResponse, len(others))
 		var calls sync.WaitGroup
 		for i, p := range others {
-			if shown[p.ID] < version || !led || self.Standing == members.Outside {
-				calls.Go(func() { answers[i] = m.introduceTo(ctx, p) })
+			if shown[p.ID] < version || told[p.ID] != moves || !led || self.Standing == members.Outside {
+				calls.Go(func() { answers[i], failures[i] = m.introduceTo(ctx, p) })
 			}
 		}
 		calls.Wait()
+		if ctx.Err() == nil {
+			m.reportContact(led, others, failures)
+		}
 		for i, a := range answers {
 			if a == nil {
 				continue
 			}
 			shown[others[i].ID] = version
+			told[others[i].ID] = moves
 			// Decide whether this node must stop. A peer's Dismissed flag alone is not enough: the newest roster must
 			// also omit this node.
 			var why error
@@ -148,15 +160,16 @@ func (m *membership) isAdmin(key []byte) (is bool) {
 	return is
 }
 
-// introduceTo exchanges rosters with one peer. It returns nil if the answer is
-// unusable.
-func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.IntroduceResponse {
+// introduceTo exchanges rosters and new addresses with one peer. The answer is nil if it is unusable. The error is that of
+// the call.
+func (m *membership) introduceTo(ctx context.Context, p members.Peer) (*gavelv1.IntroduceResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
-	answer, err := gavelv1.NewMembershipClient(p.Conn).Introduce(ctx, &gavelv1.IntroduceRequest{Rosters: m.chain.Encode()})
+	answer, err := gavelv1.NewMembershipClient(p.Conn).Introduce(ctx, &gavelv1.IntroduceRequest{Rosters: m.chain.Encode(), Moves: m.knownMoves()})
 	if err != nil || m.chain.Take(answer.Rosters) != nil && m.recoveryOf(p.ID, answer) == nil {
-		return nil
+		return nil, err
 	}
+	m.takeMoves(p.ID, answer.Moves)
 	_ = m.refresh() // the follow loop repeats the refresh and logs any error
-	return answer
+	return answer, nil
 }

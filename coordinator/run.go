@@ -149,8 +149,8 @@ func (n *node) onStop(f func() error) { n.closers = append(n.closers, f) }
 // stop closes everything in reverse order and returns the joined errors.
 func (n *node) stop() error {
 	var errs []error
-	for i := len(n.closers) - 1; i >= 0; i-- {
-		errs = append(errs, n.closers[i]())
+	for _, closer := range slices.Backward(n.closers) {
+		errs = append(errs, closer())
 	}
 	return errors.Join(errs...)
 }
@@ -163,7 +163,7 @@ func (k commandKey) PublicPKIX() []byte { return k.Public }
 
 // start starts a node. On failure, it stops the parts that were already started.
 func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *node, err error) {
-	n := &node{config: c, in: in, found: found, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
+	n := &node{config: c, in: in, found: found, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c, in.Called), failed: make(chan error, 2)}
 	n.clock.Led = func() bool {
 		raft := n.catchUp.raft.Load()
 		return raft != nil && raft.LeaderName() != ""
@@ -215,7 +215,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err := n.ownStores(build.MemberIndex(g.Coordinators, signer.ID) < 0); err != nil {
 		return nil, err
 	}
-	if err := n.openMembership(g, signer.ID); err != nil {
+	if err := n.openMembership(g, signer); err != nil {
 		return nil, err
 	}
 	if err := n.discardState(); err != nil {
@@ -358,7 +358,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	duties, err := farmtasks.New(farmtasks.Config{
 		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: farmtasks.NewSource(n.fsm, signer.ID),
-		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combiner: n.fsm, Leader: raft,
+		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Verifier: n.fsm, Leader: raft,
 		Salts: files.access,
 	})
 	if err != nil {
@@ -449,7 +449,7 @@ func (n *node) startLoop(loop func(context.Context)) {
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
 	n.callers.TransportCredentials = localuser.Credentials(farmtls.Serving(n.grpcMux), n.in.UserOf)
-	g := grpc.NewServer(slices.Concat(grpctuning.Server(), n.admission, []grpc.ServerOption{
+	g := grpc.NewServer(slices.Concat(grpctuning.Server(farmtls.Loopback(n.listener.Addr().String())), n.admission, []grpc.ServerOption{
 		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream, revokedstreams.Streams),

@@ -32,7 +32,7 @@ func TestSizeOfAStoreBehindALink(t *testing.T) {
 
 // A miss counts once, though a proxy asks again before it executes the action. An error is no miss.
 func TestLookupsCount(t *testing.T) {
-	m := newMetrics(&Config{MetricsListen: "127.0.0.1:1"})
+	m := newMetrics(&Config{MetricsListen: "127.0.0.1:1"}, nil)
 	ask := func(ctx context.Context, answer codes.Code) {
 		_, _ = m.unary(ctx, &repb.GetActionResultRequest{}, &grpc.UnaryServerInfo{}, func(context.Context, any) (any, error) { return nil, status.Error(answer, "") })
 	}

@@ -64,6 +64,10 @@ func (n *node) openMirror(s *stores) error {
 	s.imageBlobs = blobs("layers", s.here.imageBlobs, s.registry.Needed)
 	if c.Service == nil {
 		all := blobs("blobs", s.here.blobs, nil)
+		all.CarryGrants(func() (ruled bool) {
+			n.fsm.Read(func(st *raftfsm.State) { ruled = st.Rules().Has(build.RuleGrantsWithBlobs) })
+			return ruled
+		})
 		n.startLoop(all.ShareUses(s.recordUseInterval))
 		s.served.Store, s.swept = all, s.evictor
 	}

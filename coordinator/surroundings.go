@@ -36,6 +36,8 @@ type Surroundings struct {
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
 	// Synced is called after each synced write to the store's database or to the database of answers.
 	Synced func()
+	// Called is called whenever a gRPC call has ended.
+	Called func()
 	// Opened is called when the Remote Execution API starts. Its argument returns the configuration of the pipeline that
 	// would serve a given call.
 	Opened func(parts func(call context.Context) (pipeline.Config, error))

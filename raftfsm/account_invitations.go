@@ -98,21 +98,26 @@ func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newc
 	return s.invitations.checkCapacity("invitations")
 }
 
-// ReusableInvitations returns the reusable invitations that admit workers at a wall time, sorted by id.
-func (s *State) ReusableInvitations(wallMillis int64) (valid []build.JoinInvitation) {
+// Invitations returns the recorded invitations that admit somebody at a wall time, with their terms, sorted by id.
+// Those for one machine have the limit build.SingleUse.
+func (s *State) Invitations(wallMillis int64) []build.Reusable {
+	return s.admitting(wallMillis, s.attendance.allInvitations())
+}
+
+// ReusableInvitations is Invitations without those for one machine.
+func (s *State) ReusableInvitations(wallMillis int64) []build.Reusable {
+	return s.admitting(wallMillis, s.attendance.allReusable())
+}
+
+func (s *State) admitting(wallMillis int64, recorded []*build.Reusable) (valid []build.Reusable) {
 	admin, _ := s.participants.account(s.adminID())
-	for _, r := range s.attendance.allReusable() {
-		v := r.Invitation
-		if s.admitsAt(wallMillis, v.ID(), &v) && s.verify.signature(admin.Key, v.SigningBytes(), v.Signature) == nil {
-			valid = append(valid, v)
+	for _, r := range recorded {
+		v := &r.Invitation
+		if s.admitsAt(wallMillis, v.ID(), v) && s.verify.signature(admin.Key, v.SigningBytes(), v.Signature) == nil {
+			valid = append(valid, *r)
 		}
 	}
 	return valid
-}
-
-// ReusableTerms returns the limit, the times and the payee of an invitation that ReusableInvitations lists.
-func (s *State) ReusableTerms(invitation ID) build.Reusable {
-	return s.attendance.termsOf(invitation)
 }
 
 // withInvitation runs join if the invitation lets the account join in the role. The invitation is used up

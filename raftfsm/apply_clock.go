@@ -24,7 +24,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	// Commands are refused by s.wall. Records are removed by the wall time that has surely passed.
 	passed := s.wall - m.DoubtMillis
 	s.expireWorkers()
-	s.attendance.dropReusable(func(id ID, v *build.JoinInvitation) bool { return s.admitsAt(passed, id, v) })
+	s.attendance.dropInvitations(func(id ID, v *build.JoinInvitation) bool { return s.admitsAt(passed, id, v) })
 	s.expireBuilds()
 	s.expireMarkets()
 	s.groupKeys.expire()

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
@@ -57,7 +58,7 @@ func (cryptography) assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.G
 	return beacon.Assemble(c, deals)
 }
 
-// knownSignatures caches the latest signatures that this process verified before it proposed their commands to Raft.
+// knownSignatures caches the latest signatures that this process verified before their commands were applied.
 // Apply need not verify these signatures again. The cache contains only valid signatures, so it affects no outcome.
 type knownSignatures struct {
 	mu           sync.Mutex
@@ -101,14 +102,16 @@ func (k *knownSignatures) add(s scheme, key, msg, sig []byte) {
 	k.newer[id] = true
 }
 
-// Combine combines partial signatures into a verified group signature by calling g.Combine. It caches the signature, so
-// that this node need not verify it again in Apply.
-func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error) {
-	sig, err := g.Combine(msg, partials)
-	if err == nil {
-		f.known.add(byGroup, g.Key[:], msg, sig[:])
+// VerifyBeacons verifies group signatures by calling beacon.VerifyBatch. If all are valid it caches them, so that this
+// node need not verify them again in Apply.
+func (f *FSM) VerifyBeacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
+	if err := (cryptography{&f.known}).beacons(key, msgs, sigs); err != nil {
+		return err
 	}
-	return sig, err
+	for i := range sigs {
+		f.known.add(byGroup, key[:], msgs[i], sigs[i][:])
+	}
+	return nil
 }
 
 // VerifySignature verifies a signature by calling wire.VerifySignature. It caches a valid signature, so that this node
@@ -119,4 +122,31 @@ func (f *FSM) VerifySignature(pkix, msg, sig []byte) error {
 		f.known.add(byAccount, pkix, msg, sig)
 	}
 	return err
+}
+
+// SignatureChecks returns a function for each signature of a Raft entry that this node has not verified yet, and one
+// for all its beacons. The functions may run at the same time, and fill the cache that Apply consults. They change no
+// outcome: Apply verifies whatever they have not found valid.
+func (f *FSM) SignatureChecks(data []byte) (checks []func()) {
+	var batch build.Batch
+	if wire.Decode(data, &batch) != nil {
+		return nil
+	}
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	s := f.state
+	if key, msgs, sigs := s.groupKeys.beaconsOf(batch.Commands); len(sigs) > 0 {
+		checks = append(checks, func() { _ = f.VerifyBeacons(key, msgs, sigs) })
+	}
+	for i := range batch.Commands {
+		m := &batch.Commands[i]
+		sender, ok := s.participants.account(m.Sender)
+		if !ok || !m.Type.Signed() {
+			continue
+		}
+		if key, msg := sender.Key, m.SigningBytes(s.cluster); !f.known.has(byAccount, key, msg, m.Signature) {
+			checks = append(checks, func() { _ = f.VerifySignature(key, msg, m.Signature) })
+		}
+	}
+	return checks
 }

@@ -35,19 +35,20 @@ func groupOfOne(t *testing.T) (*beacon.Group, beacon.Share) {
 	return group, share
 }
 
-// Only the very signature that this process has combined is not verified again.
-func TestOnlyCombinedBeaconsAreKnown(t *testing.T) {
+// Only the very signature that this process has verified is not verified again.
+func TestOnlyVerifiedBeaconsAreKnown(t *testing.T) {
 	f := new(FSM)
 	check := cryptography{&f.known}.beacon
 	group, share := groupOfOne(t)
 	other, _ := groupOfOne(t)
 	msg, wrong := []byte("draw"), share.Sign([]byte("other"))
-	if _, err := f.Combine(group, msg, []beacon.Partial{wrong}); err == nil || len(f.known.newer) > 0 {
-		t.Fatalf("a signature that did not combine (%v) is known", err)
+	sig := share.Sign(msg).Sig
+	if err := f.VerifyBeacons(group.Key, [][]byte{msg, msg}, []beacon.Signature{sig, wrong.Sig}); err == nil || len(f.known.newer) > 0 {
+		t.Fatalf("a signature of a batch that failed (%v) is known", err)
 	}
-	sig, err := f.Combine(group, msg, []beacon.Partial{share.Sign(msg)})
+	err := f.VerifyBeacons(group.Key, [][]byte{msg}, []beacon.Signature{sig})
 	if err != nil || !f.known.has(byGroup, group.Key[:], msg, sig[:]) || check(group.Key, msg, sig) != nil {
-		t.Errorf("a signature that was combined (%v) is not known", err)
+		t.Errorf("a signature that was verified (%v) is not known", err)
 	}
 	if check(other.Key, msg, sig) == nil || check(group.Key, []byte("other"), sig) == nil || check(group.Key, msg, wrong.Sig) == nil {
 		t.Error("a known signature counts for another key or message, or another for it")
@@ -66,8 +67,7 @@ func TestBatchVerifiesUnknownBeacons(t *testing.T) {
 	}
 	for known := range msgs {
 		check(t, batch(group.Key, msgs, sigs))
-		_, err := f.Combine(group, msgs[known], []beacon.Partial{share.Sign(msgs[known])})
-		check(t, err)
+		check(t, f.VerifyBeacons(group.Key, msgs[known:known+1], sigs[known:known+1]))
 		for i := range sigs {
 			forged := append([]beacon.Signature(nil), sigs...)
 			forged[i] = sigs[(i+1)%len(sigs)]

@@ -58,7 +58,7 @@ func (s *State) collectConcerned() {
 			if k.part == build.PartHead {
 				s.concernBuild(k.id)
 			}
-		case kindAccount, kindWorker, kindBalance, kindKeyring, kindDebt, kindPenalty:
+		case kindAccount, kindWorker, kindBalance, kindKeyring, kindDebt, kindPenalty, kindLimit:
 			s.concerned.add(k.id)
 		case kindMarket:
 			s.concernMarket(k)

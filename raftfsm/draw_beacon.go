@@ -51,11 +51,23 @@ func (s *State) Demands() []Demand {
 // takes only two pairings. If the batch fails, each signature is verified when
 // its command is applied.
 func (g *groupKeys) proveBeacons(commands []build.Command) proofs {
-	if !g.keys.Done {
+	key, msgs, sigs := g.beaconsOf(commands)
+	if len(sigs) < 2 || g.verify.beacons(key, msgs, sigs) != nil {
 		return nil
 	}
-	var msgs [][]byte
-	var sigs []beacon.Signature
+	proven := proofs{}
+	for i := range sigs {
+		proven[provenKey(key, msgs[i], sigs[i])] = true
+	}
+	return proven
+}
+
+// beaconsOf returns the beacon signatures among commands, with their messages and the group key. It returns none
+// before there is such a key.
+func (g *groupKeys) beaconsOf(commands []build.Command) (key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) {
+	if !g.keys.Done {
+		return key, nil, nil
+	}
 	for i := range commands {
 		var p build.Beacon
 		if commands[i].Type != build.TypeBeacon || wire.Decode(commands[i].Payload, &p) != nil {
@@ -64,14 +76,7 @@ func (g *groupKeys) proveBeacons(commands []build.Command) proofs {
 		msgs = append(msgs, beacon.Message(g.cluster, p.Purpose, p.Build, p.Round))
 		sigs = append(sigs, beacon.Signature(p.Signature))
 	}
-	if len(sigs) < 2 || g.verify.beacons(g.keys.Group.Key, msgs, sigs) != nil {
-		return nil
-	}
-	proven := proofs{}
-	for i := range sigs {
-		proven[provenKey(g.keys.Group.Key, msgs[i], sigs[i])] = true
-	}
-	return proven
+	return g.keys.Group.Key, msgs, sigs
 }
 
 // proofs is the set of an entry's signatures that passed batch verification.

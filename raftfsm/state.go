@@ -14,7 +14,7 @@ import (
 type State struct {
 	*basis
 	participants participants   // accounts, operators, workers and their stake
-	attendance   attendance     // workers' presence, and reusable invitations
+	attendance   attendance     // workers' presence, and the recorded invitations
 	keyrings     keyrings       // keys that were revoked or replaced
 	groupKeys    groupKeys      // the coordinators' common keys
 	membership   membership     // the current, former and planned coordinators
@@ -45,7 +45,7 @@ func emptyState(g *Genesis, v verifier) *State {
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, rates: map[ID]*statedRate{}, penalties: map[ID]*penalty{},
 	}
-	s.attendance = attendance{basis: b, participants: &s.participants, keyrings: &s.keyrings, byWorker: map[ID]*Presence{}, reusable: map[ID]*build.Reusable{}}
+	s.attendance = attendance{basis: b, participants: &s.participants, keyrings: &s.keyrings, byWorker: map[ID]*Presence{}, invited: map[ID]*build.Reusable{}}
 	s.keyrings = keyrings{basis: b, membership: &s.membership, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}
 	s.membership = newMembership(b)
 	s.oldGroups = oldGroups{basis: b, builds: &s.builds, evidence: &s.evidence}

@@ -18,7 +18,7 @@ func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submissi
 		return Submission{Outcome: refuseTry()}
 	} else if t.Replaces != (ID{}) {
 		if id, ok := s.NextTry(build.TryKey(sender, t.Replaces, t)); ok {
-			return Submission{Outcome: build.Outcome{Subject: id}, Taken: true}
+			return s.shareTry(id, t)
 		}
 	}
 	judged := s.classifySubmission(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
@@ -112,7 +112,7 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	if _, hit := s.cached(requester, t); hit {
 		return build.Outcome{}
 	}
-	if out := s.checkTry(t); out.Code != build.Done {
+	if out := s.checkTry(requester, t); out.Code != build.Done {
 		return out
 	}
 	if out := s.roomForBuild(); out.Code != build.Done {

@@ -57,13 +57,21 @@ func (bs *builds) nextTry(key ID) (ID, bool) {
 // NextTry returns the build that has the key build.TryKey, if the farm state still has that build.
 func (s *State) NextTry(key ID) (ID, bool) { return s.builds.nextTry(key) }
 
-// checkTry refuses terms that try a build again which is still under way. The farm state may have dropped the earlier
-// build, so an unknown id is no error.
-func (s *State) checkTry(t *build.Terms) build.Outcome {
-	if earlier, ok := s.Build(t.Replaces); ok && earlier.Verdict == 0 {
-		return build.Refuse(build.CodeWrongState, "the build that this one replaces is still %v", earlier.State)
+// checkTry refuses terms that cannot replace the build which they name. The farm state may have dropped that build, so an
+// unknown id is no error. The coordinators then make the check before they lead from one try to the next.
+func (s *State) checkTry(requester ID, t *build.Terms) build.Outcome {
+	if earlier, ok := s.Build(t.Replaces); ok && earlier.Requester == requester {
+		return earlier.CheckNextTry(t)
 	}
 	return build.Outcome{}
+}
+
+// shareTry answers terms with the next try that exists already, unless that try is checked less than they demand.
+func (s *State) shareTry(id ID, t *build.Terms) Submission {
+	if next, _ := s.Build(id); !next.Terms.DemandsAllOf(t) {
+		return Submission{Outcome: build.Refuse(build.CodeWrongState, "the build that this one replaces has a next try with less checking")}
+	}
+	return Submission{Outcome: build.Outcome{Subject: id}, Taken: true}
 }
 
 // inheritWaiting passes the requests that waited for an earlier try on to the next one.

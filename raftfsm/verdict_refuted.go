@@ -114,8 +114,8 @@ func (v *withdrawals) add(b *build.Build, panel ID) *WithdrawalItem {
 // at the same time, the older withdrawal counts.
 func (v *withdrawals) reindex() {
 	v.byBuild = make(map[ID]int, len(v.List))
-	for i := len(v.List) - 1; i >= 0; i-- {
-		v.byBuild[v.List[i].Build] = i
+	for i, refuted := range slices.Backward(v.List) {
+		v.byBuild[refuted.Build] = i
 	}
 }
 

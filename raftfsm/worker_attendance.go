@@ -24,12 +24,14 @@ type attendance struct {
 	keyrings     *keyrings
 
 	byWorker map[ID]*Presence
-	reusable map[ID]*build.Reusable // by invitation
+	invited  map[ID]*build.Reusable // by invitation, also those with build.SingleUse
 
 	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	due  map[ID]int64 // each worker's Presence.Due, if not 0
 	away map[ID]bool  // workers that are leaving or gone
 	sick map[ID]bool
+
+	reusable map[ID]*build.Reusable // the invitations of `invited` that admit many workers
 
 	went bool // a worker was marked gone in this entry
 }
@@ -241,9 +243,6 @@ func (at *attendance) startRollCall(m *build.RollCall, within int64) build.Outco
 	return build.Outcome{}
 }
 
-// termsOf returns the terms of a reusable invitation, which must exist.
-func (at *attendance) termsOf(invitation ID) build.Reusable { return *at.reusable[invitation] }
-
 // markGone marks a worker as gone. If the worker joined with a reusable invitation, markGone also schedules
 // the worker's record to expire after ForgetMillis.
 func (at *attendance) markGone(worker ID) {
@@ -294,14 +293,14 @@ func (at *attendance) forget(worker ID) {
 
 func (at *attendance) record(k recordKey) wire.Record {
 	if k.kind == kindReusable {
-		return recordIn(at.reusable, k.id)
+		return recordIn(at.invited, k.id)
 	}
 	return recordIn(at.byWorker, k.id)
 }
 
 func (at *attendance) codeAll(c *wire.Coder) {
 	codeByID(c, &at.byWorker, MaxAccounts, func(p *Presence) ID { return p.Worker })
-	codeByID(c, &at.reusable, maxReusable, func(r *build.Reusable) ID { return r.Invitation.ID() })
+	codeByID(c, &at.invited, maxReusable+maxSingleUse, func(r *build.Reusable) ID { return r.Invitation.ID() })
 }
 
 func (at *attendance) rebuild() {
@@ -309,7 +308,8 @@ func (at *attendance) rebuild() {
 	for _, p := range at.byWorker { // indexPresence only adds to maps, so the order does not matter
 		at.indexPresence(p)
 	}
-	for id := range at.reusable {
-		at.touch(kindReusable, id)
+	at.reusable = map[ID]*build.Reusable{}
+	for id, r := range at.invited { // storeInvitation only adds to maps, so the order does not matter
+		at.storeInvitation(id, r)
 	}
 }

@@ -86,6 +86,8 @@ const (
 	// maxReusable is the maximum number of reusable invitations that the state stores. An expired invitation
 	// still counts while it has workers.
 	maxReusable = 1024
+	// maxSingleUse is the maximum number of unused invitations for one machine. Each tick checks all of them.
+	maxSingleUse = 4096
 	// defaultWaitMillis is how long a build waits for stopped workers to come back. If the pool has reusable
 	// invitations, their WaitMillis is used instead.
 	defaultWaitMillis = build.DefaultWaitMillis
@@ -98,7 +100,8 @@ const (
 	maxLingerMillis = 24 * 3_600_000
 )
 
-// setReusable makes an invitation reusable. If m.AtOnce is 0, it revokes the invitation.
+// setReusable makes an invitation reusable. If m.AtOnce is 0, it revokes the invitation. If it is
+// build.SingleUse, it only records the invitation.
 func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	v := &m.Invitation
 	id := v.ID()
@@ -115,6 +118,8 @@ func (s *State) setReusable(m *build.Reusable) build.Outcome {
 			out.Subject = id
 		}
 		return out
+	case m.AtOnce == build.SingleUse && s.Rules().Has(build.RuleInvitationsListed):
+		return s.attendance.addSingleUse(id, v)
 	case v.Role != escrow.Worker || m.AtOnce > build.MaxAtOnce:
 		return build.Refuse(build.CodeMalformed, "a reusable invitation must be for workers, and must admit 1 to %d workers at once", build.MaxAtOnce)
 	case min(m.WaitMillis, m.ForgetMillis) < 1000 || max(m.WaitMillis, m.ForgetMillis) > maxLingerMillis:
@@ -151,14 +156,36 @@ func (at *attendance) addReusable(id ID, m *build.Reusable) build.Outcome {
 	if at.reusable[id] == nil && len(at.reusable) >= maxReusable {
 		return build.Refuse(build.CodeBusy, "the limit of %d reusable invitations is reached: revoke some (gavel cluster invite --revoke)", maxReusable)
 	}
-	at.reusable[id] = m
-	at.touch(kindReusable, id)
+	at.storeInvitation(id, m)
 	return build.Outcome{Subject: id}
+}
+
+// addSingleUse records an invitation for one machine. The record decides no join, and the next tick drops it if the
+// invitation is not valid.
+func (at *attendance) addSingleUse(id ID, v *build.JoinInvitation) build.Outcome {
+	switch {
+	case at.isReusable(id):
+		return build.Refuse(build.CodeExists, "the invitation is reusable already")
+	case at.invited[id] == nil && len(at.invited)-len(at.reusable) >= maxSingleUse:
+		return build.Refuse(build.CodeBusy, "the limit of %d unused invitations is reached: revoke some (gavel cluster invite --list)", maxSingleUse)
+	}
+	at.storeInvitation(id, &build.Reusable{Invitation: *v, AtOnce: build.SingleUse})
+	return build.Outcome{Subject: id}
+}
+
+func (at *attendance) storeInvitation(id ID, m *build.Reusable) {
+	at.invited[id] = m
+	if m.AtOnce != build.SingleUse {
+		at.reusable[id] = m
+	}
+	at.touch(kindReusable, id)
 }
 
 func (at *attendance) isReusable(invitation ID) bool { return at.reusable[invitation] != nil }
 
 func (at *attendance) allReusable() []*build.Reusable { return sortedValues(at.reusable) }
+
+func (at *attendance) allInvitations() []*build.Reusable { return sortedValues(at.invited) }
 
 // workersOf counts the unexpired workers that joined with a reusable invitation. `holding` is how many of
 // them count towards the invitation's limit of simultaneous workers. A worker that has gone normally does
@@ -196,11 +223,12 @@ func (at *attendance) recordJoin(worker, invitation ID) {
 	})
 }
 
-// dropReusable deletes the reusable invitations that are no longer valid and have no workers left.
-func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bool) {
-	for id, r := range at.reusable { // invitations are independent, so the order does not matter
+// dropInvitations deletes the invitations that are no longer valid and have no workers left.
+func (at *attendance) dropInvitations(valid func(id ID, v *build.JoinInvitation) bool) {
+	for id, r := range at.invited { // invitations are independent, so the order does not matter
 		if !valid(id, &r.Invitation) {
 			if all, _ := at.workersOf(id); all == 0 {
+				delete(at.invited, id)
 				delete(at.reusable, id)
 				at.touch(kindReusable, id)
 			}

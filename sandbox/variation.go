@@ -3,8 +3,9 @@ package sandbox
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Variation lists the deliberate differences between one run and the fixed environment. A
@@ -59,10 +60,10 @@ const (
 	maxClockStep   = 24 * 60 * 60 // a day
 )
 
-var hostnames = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var hostnames = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // workRoots matches paths that need no quoting in any mount options.
-var workRoots = regexp.MustCompile(`^/build(/[A-Za-z0-9_.-]+)+$`)
+var workRoots = lazyregexp.New(`^/build(/[A-Za-z0-9_.-]+)+$`)
 
 // Varies reports whether v differs from the fixed environment.
 func (v Variation) Varies() bool { return v != Variation{} }

@@ -7,13 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display"
 	"gavel/internal/logins"
 	"gavel/raftfsm/build"
@@ -57,15 +57,15 @@ func (w *executor) giveReason(ctx context.Context, l assignment, why error) {
 }
 
 var (
-	urlPattern     = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"']*[^\s"':,;.)]`)
-	addressPattern = regexp.MustCompile(`\b\d{1,3}(\.\d{1,3}){3}(:\d+)?\b|\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(%\w+)?\](:\d+)?|\b[a-zA-Z][\w.-]*:\d{2,5}\b`)
-	lookupPattern  = regexp.MustCompile(`\blookup [\w.-]+`)
+	urlPattern     = lazyregexp.New(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"']*[^\s"':,;.)]`)
+	addressPattern = lazyregexp.New(`\b\d{1,3}(\.\d{1,3}){3}(:\d+)?\b|\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(%\w+)?\](:\d+)?|\b[a-zA-Z][\w.-]*:\d{2,5}\b`)
+	lookupPattern  = lazyregexp.New(`\blookup [\w.-]+`)
 	// pathPattern matches an absolute path, with the character before it.
-	pathPattern = regexp.MustCompile(`(^|[^\w.-])/[^\s"']*[^\s"':,;)]`)
+	pathPattern = lazyregexp.New(`(^|[^\w.-])/[^\s"']*[^\s"':,;)]`)
 	// commonPath matches the paths that reveal nothing about a machine's owner.
-	commonPath   = regexp.MustCompile(`^(/proc(/sys|/self)[\w/.-]*|/proc|/sys|/sys/fs/cgroup|/dev(/[a-z-]+)?|(/usr)?/s?bin/[\w.+-]+|/tmp|/build)$`)
-	secretName   = regexp.MustCompile(`(?i)token|secret|passw|key|credential|proxy|auth`)
-	secretSyntax = regexp.MustCompile(`(?i)\b(bearer |(?:token|secret|password)=)\S+`)
+	commonPath   = lazyregexp.New(`^(/proc(/sys|/self)[\w/.-]*|/proc|/sys|/sys/fs/cgroup|/dev(/[a-z-]+)?|(/usr)?/s?bin/[\w.+-]+|/tmp|/build)$`)
+	secretName   = lazyregexp.New(`(?i)token|secret|passw|key|credential|proxy|auth`)
+	secretSyntax = lazyregexp.New(`(?i)\b(bearer |(?:token|secret|password)=)\S+`)
 )
 
 // publicReason returns an error's text for a requester, without this machine's paths, addresses and secrets. workDir

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"gavel/api"
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
@@ -27,6 +29,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/verify/attest"
@@ -48,6 +51,7 @@ type fakeFarm struct {
 	answer    func(build.Type, wire.Record) error // nil: takes all
 	onLog     func() error
 	rules     build.Rules
+	available atomic.Int64 // micro-credits
 	feed      chan *gavelv1.Assignments
 	news      chan struct{} // a token for each command and delivery
 }
@@ -79,6 +83,10 @@ func (f *fakeFarm) Rules(context.Context) (build.Rules, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.rules, nil
+}
+
+func (f *fakeFarm) Available(context.Context) (escrow.Credits, error) {
+	return escrow.Credits(f.available.Load()), nil
 }
 
 func (f *fakeFarm) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error] {
@@ -308,7 +316,8 @@ func (b *bench) open() {
 	counts := newMetrics(&b.config)
 	b.w = &worker{
 		config: b.config, key: b.signer.Public, runner: timedRunner{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
-		metrics: counts, pushed: memcache.New(),
+		declaring: semaphore.NewWeighted(wholeSemaphore),
+		metrics:   counts, pushed: memcache.New(),
 	}
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },

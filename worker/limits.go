@@ -31,6 +31,8 @@ const (
 	// maxTasks is the maximum number of tasks at one time. If the farm asks for more, the worker
 	// begins the rest when earlier tasks are done.
 	maxTasks = 1024
+	// wholeSemaphore is the size of worker.declaring. It has a unit for each task.
+	wholeSemaphore = maxTasks
 
 	// uploadsAtOnce is how many uploads run at the same time, so that a large upload does not make
 	// another upload miss its deadline.

@@ -61,14 +61,18 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 	if class == "" { // an earlier release stored this result; in that release, the class was just the tools' fingerprint
 		class = w.toolbox.last.Load().fingerprint
 	}
-	w.declaring.RLock()
+	if err := w.declaring.Acquire(ctx, 1); err != nil {
+		return err
+	}
 	if declared, _ := w.declaredClass(); declared == class {
-		defer w.declaring.RUnlock()
+		defer w.declaring.Release(1)
 		return commit()
 	}
-	w.declaring.RUnlock()
-	w.declaring.Lock()
-	defer w.declaring.Unlock()
+	w.declaring.Release(1)
+	if err := w.declaring.Acquire(ctx, wholeSemaphore); err != nil {
+		return err
+	}
+	defer w.declaring.Release(wholeSemaphore)
 	defer w.nudge()
 	if declared, _ := w.declaredClass(); declared != class {
 		if err := w.declare(ctx, class); refused(err) {
@@ -144,8 +148,10 @@ func (w *worker) declarePresent(ctx context.Context) error {
 // string that identifies its installed tools, has changed. It is also so if the farm needs the worker's current sandbox
 // profiles and size limits.
 func (w *worker) redeclare(ctx context.Context) error {
-	w.declaring.Lock()
-	defer w.declaring.Unlock()
+	if err := w.declaring.Acquire(ctx, wholeSemaphore); err != nil {
+		return err
+	}
+	defer w.declaring.Release(wholeSemaphore)
 	if declared, _ := w.declaredClass(); declared == w.class() && !w.mustReportSandbox() {
 		return nil // asClass has declared the class meanwhile
 	}

@@ -7,10 +7,11 @@ import (
 	"iter"
 	"log/slog"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kballard/go-shellquote"
+	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
@@ -22,6 +23,7 @@ import (
 	"gavel/internal/logins"
 	"gavel/internal/node/daemon"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/verify/keys"
 )
@@ -41,6 +43,8 @@ type Farm interface {
 	Deliver(ctx context.Context, build, assignment [32]byte) error
 	// Rules returns the market rules that apply to new builds.
 	Rules(ctx context.Context) (build.Rules, error)
+	// Available returns the credits that the worker's account can spend.
+	Available(ctx context.Context) (escrow.Credits, error)
 }
 
 // farmClient implements Farm with an api.Client.
@@ -65,6 +69,12 @@ func (f farmClient) Rules(ctx context.Context) (build.Rules, error) {
 		return 0, err
 	}
 	return build.Rules(info.Rules), nil
+}
+
+// Available implements Farm.
+func (f farmClient) Available(ctx context.Context) (escrow.Credits, error) {
+	own, err := gavelv1.NewBooksClient(f.CASConn()).Read(ctx, &gavelv1.BooksRequest{})
+	return escrow.Credits(own.GetAvailable()), err
 }
 
 // stakeShort reports whether the farm refused a command because too little of the worker's stake is free. The farm may
@@ -95,27 +105,30 @@ const acceptPause = 2 * time.Second
 // redialFirst and maxRedial bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.
 const redialFirst, maxRedial = 250 * time.Millisecond, 5 * time.Second
 
-// quietWait is how long a starting worker waits for a coordinator before it says which addresses do not answer.
-const quietWait = 5 * time.Second
+// describeSilence says why the worker reaches no coordinator at the addresses.
+func describeSilence(addresses []string, err error) string {
+	if api.Unaccepted(err) {
+		return err.Error()
+	}
+	return fmt.Sprintf("no coordinator answers at %s (%s). It keeps trying. If the farm has a new address, give it to gavel up --join",
+		strings.Join(addresses, ", "), status.Convert(err).Message())
+}
 
-// dialAndTell is api.Dial. It sets progress if no coordinator has answered within quietWait.
-func dialAndTell(ctx context.Context, o api.Options, progress *daemon.Progress) (*api.Client, error) {
-	waiting, stop := context.WithCancel(ctx)
-	var telling sync.WaitGroup
-	defer telling.Wait()
-	defer stop()
-	telling.Go(func() {
-		if retry.Pause(waiting, quietWait) {
-			progress.Set(daemon.Waiting, "no coordinator answers at "+strings.Join(o.Addresses(), ", ")+". It starts to work when one does")
-		}
-	})
-	return api.Dial(ctx, o)
+// savedEndpoints returns the addresses that the configuration's file has now. gavel up --join changes them while the
+// worker runs.
+func (c *Config) savedEndpoints() []string {
+	if c.file == "" {
+		return nil
+	}
+	saved, _ := ReadConfig(c.file) // the next look for a coordinator reads it again
+	return saved.Endpoints
 }
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
-func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
+func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, contact *daemon.Contact, progress *daemon.Progress) (*api.Client, error) {
+	log := contact.Log
 	stated = display.SandboxUnder(build.RuleOneProfile.Since(), stated) // only a farm that has no profiles yet reads these
-	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, Sandbox: display.ShowSandbox(stated)}
+	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, SeparateBulk: true, Sandbox: display.ShowSandbox(stated)}
 	if c.Cluster != "" {
 		var err error
 		if o.Cluster, err = logins.ParseCluster(c.Cluster); err != nil {
@@ -125,9 +138,19 @@ func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, 
 	}
 	dir := farmdir.Dir(c.Dir)
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
+	var dialled atomic.Bool // from then on the worker's loop sets progress
+	defer dialled.Store(true)
+	o.MoreEndpoints = c.savedEndpoints
+	o.Contact = func(addresses []string, err error) {
+		if err == nil {
+			contact.Reached()
+		} else if why := describeSilence(addresses, err); contact.Failed(why) && !dialled.Load() {
+			progress.Set(daemon.Waiting, why)
+		}
+	}
 	backoff := retry.Backoff{First: redialFirst, Most: maxRedial}
-	for untold := progress; ; untold = nil { // only the first try tells, so that a proxy's error is not replaced
-		farm, err := dialAndTell(ctx, o, untold)
+	for {
+		farm, err := api.Dial(ctx, o)
 		if api.Unaccepted(err) { // the worker continues by itself once somebody accepts the recovery
 			log.Warn("the worker waits", "why", err, "for this worker alone", "gavel cluster accept ID --dir "+c.Dir)
 			if retry.Pause(ctx, acceptPause) {
@@ -138,8 +161,7 @@ func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, 
 		if err == nil || !errors.Is(err, api.ErrNoCluster) || ctx.Err() != nil {
 			return farm, err
 		}
-		log.Warn("no coordinator answers, tries again", "endpoints", strings.Join(o.Addresses(), ","), "why", err)
-		if proxy := new(webproxy.Error); errors.As(err, &proxy) {
+		if proxy := new(webproxy.Error); errors.As(err, &proxy) && !contact.Lost() {
 			progress.Set(daemon.Waiting, "it tries again, because "+proxy.Error())
 		}
 		if !backoff.Pause(ctx) {

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/farmdir"
 	"gavel/internal/node/daemon"
 	"gavel/internal/testkit/httpfakes"
 	"gavel/raftfsm/build"
@@ -20,7 +24,7 @@ func TestAWorkerTellsThatItsProxyRefuses(t *testing.T) {
 	p, dir := httpfakes.StartProxy(t, nil), t.TempDir()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	progress := daemon.NewProgress(daemon.Host{Tell: func(_ daemon.Condition, sentence string) { cancel(errors.New(sentence)) }})
-	_, err := dial(ctx, Config{Dir: dir, Endpoints: []string{"one.example:7300"}}, Surroundings{}, build.Sandbox{}, nil, slog.New(slog.DiscardHandler), progress)
+	_, err := dial(ctx, Config{Dir: dir, Endpoints: []string{"one.example:7300"}}, Surroundings{}, build.Sandbox{}, nil, &daemon.Contact{Log: slog.New(slog.DiscardHandler)}, progress)
 	p.Blamed(t, err)
 	p.Blamed(t, context.Cause(ctx))
 }
@@ -32,9 +36,34 @@ func TestAWorkerTellsOnceThatNoCoordinatorAnswers(t *testing.T) {
 		var told []string
 		progress := daemon.NewProgress(daemon.Host{Tell: func(_ daemon.Condition, sentence string) { told = append(told, sentence) }})
 		in := Surroundings{Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody listens") }}
-		_, err := dial(ctx, Config{Dir: t.TempDir(), Endpoints: []string{"127.0.0.1:1"}}, in, build.Sandbox{}, nil, slog.New(slog.DiscardHandler), progress)
-		if ctx.Err() == nil || len(told) != 1 || !strings.Contains(told[0], "no coordinator answers at 127.0.0.1:1") {
+		_, err := dial(ctx, Config{Dir: t.TempDir(), Endpoints: []string{"127.0.0.1:1"}}, in, build.Sandbox{}, nil, &daemon.Contact{Log: slog.New(slog.DiscardHandler)}, progress)
+		if ctx.Err() == nil || len(told) != 1 || !strings.Contains(told[0], "no coordinator answers at 127.0.0.1:1") || !strings.Contains(told[0], "nobody listens") {
 			t.Errorf("it ends with %v, and has told %q", err, told)
+		}
+	})
+}
+
+// The owner of a worker had to edit its configuration and restart it after the farm had moved.
+func TestAWaitingWorkerDialsANewAddressInItsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		path := filepath.Join(t.TempDir(), "worker.json")
+		if err := os.WriteFile(path, []byte(`{"name": "w", "dir": ".", "key_file": "key", "operator": "o", "machine": "m", "pool": "p", "endpoints": ["127.0.0.1:1"]}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := ReadConfig(path)
+		if err := errors.Join(err, farmdir.EditEndpoints(path, func([]string) []string { return []string{"127.0.0.2:1"} })); err != nil {
+			t.Fatal(err)
+		}
+		var followed atomic.Bool
+		in := Surroundings{Dial: func(_ context.Context, address string) (net.Conn, error) {
+			followed.CompareAndSwap(false, address == "127.0.0.2:1")
+			return nil, errors.New("nobody listens")
+		}}
+		_, err = dial(ctx, c, in, build.Sandbox{}, nil, &daemon.Contact{Log: slog.New(slog.DiscardHandler)}, nil)
+		if !followed.Load() {
+			t.Errorf("it has not dialled the new address: %v", err)
 		}
 	})
 }

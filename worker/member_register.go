@@ -23,9 +23,11 @@ const EventRegistered = "registered"
 func (w *worker) register(ctx context.Context) error {
 	platforms, offer := w.offered()
 	c := &w.config
-	w.declaring.Lock()
+	if err := w.declaring.Acquire(ctx, wholeSemaphore); err != nil {
+		return err
+	}
 	err := w.declarePresent(ctx)
-	w.declaring.Unlock()
+	w.declaring.Release(wholeSemaphore)
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,7 @@ func TestStaysDrained(t *testing.T) {
 	b.loop()
 	b.farm.feed <- &gavelv1.Assignments{}
 	b.farm.await(t, "the registration", func() bool { return len(b.farm.of(build.TypeRegister)) == 1 })
+	b.farm.available.Store(int64(b.w.config.Stake))
 	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1, Draining: true, Absent: true}
 	b.farm.await(t, "the hello", func() bool { return len(b.farm.of(build.TypeUpdate)) == 1 })
 	if u := b.farm.of(build.TypeUpdate)[0].(*build.Update); !u.Draining || len(b.farm.of(build.TypeStake)) != 0 {

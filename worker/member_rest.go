@@ -43,14 +43,15 @@ func (w *worker) askedRest(ds []duty, a *gavelv1.Assignments) []duty {
 
 // logRest tells the owner when a rest begins and ends.
 func (w *worker) logRest(r *gavelv1.Rest) {
+	timed := r.GetMillis() > 0 // on probation the worker rests during each build, which would fill the log
 	switch {
-	case r != nil && !w.resting:
+	case timed && !w.resting:
 		id := hex.EncodeToString(r.Build)
 		w.log.Warn("rests, and takes no new builds in pools with prices", "why", r.Reason, "for", words.LastingMillis(r.Millis),
 			"until", time.UnixMilli(r.UntilWallMillis).UTC().Format(time.RFC3339), "build", id, "see", w.command("status", fmt.Sprintf("%.12s", id)),
 			"advice", "the machine may be too slow, too small or too busy: give it fewer slots or more memory, and stop other programs")
-	case r == nil && w.resting:
+	case !timed && w.resting:
 		w.log.Info("its rest is over")
 	}
-	w.resting = r != nil
+	w.resting = timed
 }

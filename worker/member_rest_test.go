@@ -23,6 +23,7 @@ func TestAWorkerRestsWhileItIsAdvisedTo(t *testing.T) {
 		{&gavelv1.Standing{Rest: rest}, true, build.RestingLimit},
 		{&gavelv1.Standing{Rest: rest, Rests: true}, false, build.RestingLimit},
 		{&gavelv1.Standing{Rests: true}, true, 5 * escrow.One},
+		{&gavelv1.Standing{Rest: &gavelv1.Rest{Reason: rest.Reason}}, true, build.RestingLimit}, // on probation
 		{&gavelv1.Standing{}, false, 5 * escrow.One},
 	} {
 		a := &gavelv1.Assignments{Registered: true, Standing: c.standing}

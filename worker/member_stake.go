@@ -23,12 +23,9 @@ type owedRecord struct{ Request [16]byte }
 // Code encodes or decodes the record in its canonical form.
 func (r *owedRecord) Code(c *wire.Coder) { c.Bytes16(&r.Request) }
 
-const (
-	// depositFirst and maxDeposit are the shortest and longest pause between two tries to deposit a
-	// stake. Each try that the farm refuses adds an entry to the farm's log.
-	depositFirst = 5 * time.Second
-	maxDeposit   = 5 * time.Minute
-)
+// balanceEvery is how often a worker that owes its stake reads its balance. Reading adds nothing to the farm's log,
+// unlike a command that the farm refuses.
+const balanceEvery = 2 * time.Second
 
 // shortOfFunds reports whether the farm refused a command because the account cannot pay.
 func shortOfFunds(err error) bool {
@@ -55,7 +52,7 @@ func (w *worker) registerWithoutStake(ctx context.Context, m *build.Register) er
 	if err := w.records.Put(bucketOwed, w.owedKey(), &owed); err != nil {
 		return err
 	}
-	w.log.Warn("registered without a stake, so there is no work in auctions yet: have the admin run gavel account mint", "name", m.Name, "stake", stake)
+	w.log.Warn("registered without a stake, so there is no work in auctions yet. The worker stakes as soon as its account has the credits", "name", m.Name, "stake", stake)
 	return nil
 }
 
@@ -75,35 +72,38 @@ func (w *worker) owesStake(a *gavelv1.Assignments) bool {
 	return true
 }
 
-// deposit deposits the stake that the account could not cover at registration. Retries use the same
-// request id, so that the farm applies the deposit only once.
+// deposit waits until the account covers the stake that it lacked at registration, and then deposits that stake. Retries
+// use the same request id, so that the farm applies the deposit only once.
 func (w *worker) deposit(ctx context.Context) error {
 	var owed owedRecord
 	if found, err := w.records.Get(bucketOwed, w.owedKey(), &owed); !found || err != nil {
 		return err
 	}
-	if !retry.Pause(ctx, w.untilDeposit()) {
-		return context.Cause(ctx)
-	}
 	stake := escrow.Credits(w.config.Stake)
-	err := w.sendIdempotent(ctx, owed.Request, build.TypeStake, &build.Stake{Amount: stake})
-	if shortOfFunds(err) {
-		err = fmt.Errorf("%w for credits: %w", errWaits, err)
+	if err := w.awaitBalance(ctx, stake); err != nil {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("depositing the stake of %s credits (`gavel account mint %s %s` adds the credits to the account): %w", stake, w.config.Name, stake, err)
+	if err := w.sendIdempotent(ctx, owed.Request, build.TypeStake, &build.Stake{Amount: stake}); err != nil {
+		return fmt.Errorf("depositing the stake of %s credits: %w", stake, err)
 	}
 	w.log.Info("deposited the stake", "stake", stake)
 	return w.records.Delete(bucketOwed, w.owedKey())
 }
 
-// untilDeposit returns the pause before the next try. The pause doubles after each failed try.
-func (w *worker) untilDeposit() time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	wait := w.depositWait
-	w.depositWait = min(max(2*wait, depositFirst), maxDeposit)
-	return wait
+// awaitBalance waits until the worker's account has the amount available.
+func (w *worker) awaitBalance(ctx context.Context, amount escrow.Credits) error {
+	for {
+		available, err := w.cluster.Available(ctx)
+		if err != nil {
+			return fmt.Errorf("reading the balance for the stake: %w", err)
+		}
+		if available >= amount {
+			return nil
+		}
+		if !retry.Pause(ctx, balanceEvery) {
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // sendIdempotent sends a command with a fixed request id, so that the farm applies it only once.

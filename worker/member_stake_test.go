@@ -36,6 +36,7 @@ func TestStakeIsDepositedOnceTheAccountHasIt(t *testing.T) {
 	b.restart() // what it owes is not forgotten
 	b.loop()
 	funded.Store(true)
+	b.farm.available.Store(5)
 	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 2}
 	b.farm.await(t, "the stake", func() bool { return len(b.farm.of(build.TypeStake)) == 1 })
 	if m := b.farm.of(build.TypeStake)[0].(*build.Stake); m.Amount != escrow.Credits(5) {
@@ -46,6 +47,35 @@ func TestStakeIsDepositedOnceTheAccountHasIt(t *testing.T) {
 			t.Fatal("it still owes a stake")
 		}
 		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// A worker tried to stake with growing pauses, because each refusal went into the farm's log. So a seller waited for up
+// to five minutes after her deposit.
+func TestAWorkerSendsNoStakeBeforeItsDepositAndStakesSoonAfterIt(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Stake = 5 })
+	var early atomic.Int64
+	b.farm.answer = func(_ build.Type, m wire.Record) error {
+		if r, ok := m.(*build.Register); ok && r.Stake > 0 {
+			return &api.RefusedError{Code: build.CodeFunds}
+		}
+		if _, ok := m.(*build.Stake); ok && b.farm.available.Load() < 5 {
+			early.Add(1)
+			return &api.RefusedError{Code: build.CodeFunds}
+		}
+		return nil
+	}
+	b.farm.available.Store(4)
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{}
+	b.farm.await(t, "the registration", func() bool { told, _ := b.w.offerNumbers(); return told > 0 })
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1}
+	time.Sleep(balanceEvery / 2)
+	b.farm.available.Store(5)
+	paid := time.Now()
+	b.farm.await(t, "the stake", func() bool { return len(b.farm.of(build.TypeStake)) == 1 })
+	if took := time.Since(paid); took > 2*balanceEvery || early.Load() > 0 {
+		t.Errorf("the stake came %v after the deposit, and the farm has refused %d earlier tries", took, early.Load())
 	}
 }
 

@@ -102,8 +102,8 @@ type Config struct {
 	// PromiseSpeed makes the worker's bids promise their finish. A fast worker then wins at a higher price if a
 	// requester pays for speed. If the build takes longer, the worker earns less than it asked, down to nothing.
 	PromiseSpeed bool `json:"promise_speed,omitempty"`
-	// Stake is the stake that the worker puts up when it registers, in credits. The worker's account
-	// must cover this amount. Each build locks part of the stake.
+	// Stake is the stake that the worker puts up when it registers, in credits. If its account
+	// lacks that amount, the worker stakes it as soon as the credits arrive. Each build locks part of the stake.
 	Stake Amount `json:"stake,omitempty"`
 	// RefillStake makes the worker put its earnings into its stake after a fine, until the stake is as large as before.
 	// It never does so after a slash. The default is true.
@@ -155,6 +155,7 @@ type Config struct {
 	Host daemon.Host `json:"-"`
 
 	notes []string // remarks on the configuration file, to be logged
+	file  string   // from which ReadConfig has read it
 
 	// Misbehave makes the worker cheat, as gavel up --misbehave does. It works only on a simulated farm.
 	Misbehave string `json:"misbehave,omitempty"`
@@ -176,6 +177,7 @@ func ReadConfig(path string) (Config, error) {
 	if err != nil {
 		return Config{}, fmt.Errorf("reading the worker's configuration %s: %w", path, err)
 	}
+	c.file = path
 	return c, nil
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/inputcache"
 	"gavel/internal/base/retry"
@@ -44,6 +46,7 @@ type worker struct {
 	duties   *duties
 	log      *slog.Logger
 	progress *daemon.Progress
+	contact  *daemon.Contact // nil in tests
 	metrics  metrics
 	disk     diskprobe.Probe
 	trials   selfTest
@@ -66,19 +69,19 @@ type worker struct {
 	unlimited atomic.Bool // the farm's rules did not support max_stake
 	hostNamed atomic.Bool // this process has told the farm which machine it runs on
 
-	// declaring keeps the farm's record of the worker's tools (its class) from changing during a commitment. It is
-	// write-locked while the worker registers a class, and read-locked while the worker commits to a result.
-	declaring sync.RWMutex
+	// declaring keeps the farm's record of the worker's tools (its class) from changing during a commitment. Each
+	// commitment takes one unit, and registering a class takes wholeSemaphore. Both last as long as an outage of the
+	// farm, so a wait must end with its context.
+	declaring *semaphore.Weighted
 	withdrawn bool // the farm refused the class, so the worker withdrew its platforms; guarded by declaring
 
 	mu           sync.Mutex
-	roots        []string      // the platforms that the sandbox has, sorted
-	platforms    []string      // platforms offered now, sorted
-	offer        uint64        // the offer's version number; incremented whenever platforms changes
-	depositWait  time.Duration // the pause before the next try to deposit a stake
-	told         uint64        // the last offer number sent to the farm; 0 before this process has registered
-	declared     string        // the class that the farm has on record; "" if unknown
-	stated       bool          // the farm has this process's sandbox profiles
+	roots        []string // the platforms that the sandbox has, sorted
+	platforms    []string // platforms offered now, sorted
+	offer        uint64   // the offer's version number; incremented whenever platforms changes
+	told         uint64   // the last offer number sent to the farm; 0 before this process has registered
+	declared     string   // the class that the farm has on record; "" if unknown
+	stated       bool     // the farm has this process's sandbox profiles
 	stakeState   stakeState
 	statement    build.Sandbox  // what this process has last stated
 	statedRate   escrow.Credits // likewise
@@ -133,7 +136,7 @@ func (w *worker) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		for a, err := range w.cluster.Work(ctx) {
 			if err != nil {
-				if ctx.Err() == nil {
+				if ctx.Err() == nil && !w.contact.Lost() {
 					w.log.Warn("cannot get this worker's assignments from the farm", "why", err)
 				}
 				break

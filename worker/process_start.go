@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"gavel/api"
@@ -160,12 +161,13 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	*closers = append(*closers, cache.Close)
 	progress.Set(daemon.Waiting, "it waits for a coordinator that answers")
 	stated := display.SandboxOf(runner.Describe(), c.Host.Version)
-	farm, err := dial(ctx, c, in, stated, signer, log, progress)
+	contact := &daemon.Contact{Host: c.Host, Log: log}
+	farm, err := dial(ctx, c, in, stated, signer, contact, progress)
 	if err != nil {
 		return nil, err
 	}
 	*closers = append(*closers, farm.Close)
-	// If the farm's store is unreachable, the worker waits instead of abandoning its assignments, which would
+	// If the farm or its store is unreachable, the worker waits instead of abandoning its assignments, which would
 	// cost a fine. Waiting costs nothing, because farm time stops during an outage.
 	outage := func(why error) { log.Warn("waits for the farm's store", "why", why) }
 	store, err := client.New([]grpc.ClientConnInterface{farm.BlobConn()}, client.Options{Outage: outage})
@@ -184,7 +186,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	w := &worker{
 		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, pushed: pushed, records: rs, log: log, wake: make(chan struct{}, 1),
-		sandbox: stated, progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
+		declaring: semaphore.NewWeighted(wholeSemaphore),
+		sandbox:   stated, progress: progress, contact: contact, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	w.trials.setRunner(runner)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -110,9 +111,7 @@ func TestAnsweredShiftRunsNothingAndNeedsNoSlot(t *testing.T) {
 	before := time.Now().UnixMilli()
 	signed := b.answer("a", 0)
 	first := time.Now().UnixMilli()
-	for i, m := range b.answer("a", 1, 2) {
-		signed[i] = m
-	}
+	maps.Copy(signed, b.answer("a", 1, 2))
 	after := time.Now().UnixMilli()
 	release, err := b.w.executor.slots.take(t.Context())
 	b.put(err)

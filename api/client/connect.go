@@ -165,9 +165,10 @@ func connectToDir(ctx context.Context, at *logins.Place, named string) (*Farm, e
 	}
 	dir.Follow(&o, nil) // ignore errors from caching the rosters in dir: the next client can ask the farm again
 	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(string(dir)), at.Recoveries...) }
+	o.MoreEndpoints = dir.Endpoints // a program that runs for long follows a farm that has moved
 	if err := awaitReachable(ctx, &o); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. Start the farm with `%s`",
-			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
+		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. %s",
+			dir, strings.Join(o.Addresses(), ", "), err, dir.AdviseSilence()))
 	}
 	c, err := api.Dial(ctx, o)
 	if api.Unaccepted(err) {

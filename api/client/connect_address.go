@@ -45,7 +45,7 @@ func connectToAddress(ctx context.Context, at *logins.Place, named string) (*Far
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(), at.Recoveries...) }
 	if err := awaitReachable(ctx, &o); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", strings.Join(at.Addresses, ","), err))
+		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)? If the farm has moved, give its new address to `gavel login`, or on a worker's machine to `gavel up --join`", strings.Join(at.Addresses, ","), err))
 	}
 	c, err := api.Dial(ctx, o)
 	if errors.Is(err, api.ErrStranger) || api.Unaccepted(err) {

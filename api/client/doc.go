@@ -96,6 +96,7 @@
 //	          workers_kinds.go            machine kinds
 //	          workers_suspension.go       a suspended worker is reinstated
 //	invite    invite.go                   invitations, their sponsors and loans; a worker joins
+//	          invite_list.go              the invitations that still admit somebody
 //	          invite_reusable.go          invitations for many machines, and their revocation
 //	teams     teams.go                    teams, and whether they share uploads and logs
 //	ci        ci_rules.go                 the admin's rules that let CI jobs use the farm

@@ -44,14 +44,18 @@ func CheckTarget(dir string) error {
 // Unverified files, such as reports, go into its subdirectory not-compared. Download writes nothing and returns an
 // error if the build has failed, lacks the confirmation that its order asked for, or has no files.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
-	r, err := f.Result(ctx, id)
+	b, err := f.lastTry(ctx, id)
+	if err != nil {
+		return err
+	}
+	r, err := f.resultOf(ctx, b)
 	if err != nil {
 		return err
 	}
 	if err := cmp.Or(r.Err(), r.CheckFiles()); err != nil {
 		return err
 	}
-	return f.DownloadUnchecked(ctx, id, to)
+	return f.writeOutputs(ctx, b, to)
 }
 
 // Result returns enough of a report to judge the newest try of a request. Unlike [Farm.Report], it saves no attestations, reads
@@ -61,6 +65,10 @@ func (f *Farm) Result(ctx context.Context, id [32]byte) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	return f.resultOf(ctx, b)
+}
+
+func (f *Farm) resultOf(ctx context.Context, b *gavelv1.Build) (*Report, error) {
 	store, err := f.blobs()
 	if err != nil {
 		return nil, err
@@ -79,14 +87,19 @@ func (r *Report) CheckFiles() error {
 // DownloadUnchecked is like Download, but it also writes the files of a failed, unconfirmed or withdrawn result, so
 // that you can examine them. Each file is still checked against its digest.
 func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) error {
-	if err := CheckTarget(to); err != nil {
-		return err
-	}
 	b, err := f.lastTry(ctx, id)
 	if err != nil {
 		return err
 	}
-	id = [32]byte(b.Id)
+	return f.writeOutputs(ctx, b, to)
+}
+
+// writeOutputs writes the files of one try.
+func (f *Farm) writeOutputs(ctx context.Context, b *gavelv1.Build, to string) error {
+	if err := CheckTarget(to); err != nil {
+		return err
+	}
+	id := [32]byte(b.Id)
 	switch {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
 		return fmt.Errorf("build %s is %s, so there is nothing to download yet. To see its progress, run `gavel status`", shortid.Of(id), b.State)

@@ -123,8 +123,7 @@ func fetchInputs(ctx context.Context, store *client.Client, in *plaindir.Dir, a 
 // if the store does not have the image.
 func (f *Farm) storedImage(ctx context.Context, root string) (img sandbox.Image, found *gavelv1.Image, err error) {
 	found, err = f.FindImage(ctx, root)
-	var none *refusal.Error
-	if errors.As(err, &none) {
+	if _, ok := errors.AsType[*refusal.Error](err); ok {
 		return img, nil, nil
 	}
 	if err != nil {

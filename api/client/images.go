@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/shortid"
 	"gavel/internal/ociimage"
 	"gavel/internal/project/upload"
@@ -23,7 +23,7 @@ import (
 )
 
 // withoutPassword matches the "user:password@" part of a URL. That part is removed from an image's recorded source, because the source is public.
-var withoutPassword = regexp.MustCompile(`://[^/@\s]*@`)
+var withoutPassword = lazyregexp.New(`://[^/@\s]*@`)
 
 // PutImage uploads those blobs of an image that the farm lacks, and registers the image under `name`. `source` says
 // where the image came from. If gavel image gc removes a blob in the meantime, PutImage uploads that blob again.

@@ -38,7 +38,8 @@ type Invite struct {
 	Reuse   *Reuse // nil for a single-use invitation
 }
 
-// Invite creates an invitation. It needs the admin's key. Only a reusable invitation changes the farm state.
+// Invite creates an invitation. It needs the admin's key. The farm records the invitation, so that
+// Invitations lists it.
 func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, error) {
 	maximum := MaxInvitationLife
 	if o.Reuse != nil {
@@ -66,8 +67,12 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 		}
 	}
 	made, err := invitation.New(v, f.invitedAddresses(info, o.Role), f.signer.Sign)
-	if err == nil && o.Reuse != nil {
+	switch {
+	case err != nil:
+	case o.Reuse != nil:
 		err = f.reuse(ctx, made, o)
+	case build.Rules(info.Rules).Has(build.RuleInvitationsListed):
+		_, err = f.Do(ctx, build.TypeReusable, &build.Reusable{Invitation: made.JoinInvitation, AtOnce: build.SingleUse})
 	}
 	if err != nil {
 		return nil, err
@@ -80,6 +85,9 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 // coordinators' own addresses too, because the public one may not work inside their network.
 func (f *Farm) invitedAddresses(info *gavelv1.InfoResponse, role escrow.Role) []string {
 	own := f.addresses(info)
+	if f.hasDir {
+		own = slices.Concat(own, f.Dir.OtherAddresses())
+	}
 	if role != escrow.Worker || info.PublicAddress == "" || slices.Contains(own, info.PublicAddress) {
 		return own
 	}

@@ -118,7 +118,8 @@ func (f *Farm) tellMissed(placed *Placed, r *Report) {
 // Finish also resubmits a build that was interrupted because workers stopped responding. It does so at most three
 // times, and only if the interruption happens during the call.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
-	r, _, err := f.finish(ctx, f.lastKnownTry(ctx, id), tries{}, seen)
+	id, _ = f.LastTry(ctx, id) // as in Wait
+	r, _, err := f.finish(ctx, id, tries{}, seen)
 	return r, err
 }
 

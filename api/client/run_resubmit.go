@@ -35,6 +35,7 @@ const startTimeout = 15 * time.Second
 
 // submit calls send, which must submit the terms t. If the farm refuses because workers are absent, submit retries for up to
 // absentTimeout. If the farm refuses because the cached result is gone from the store, submit clears t.Cached and retries.
+// If t cannot replace the try that it names, the build becomes a request of its own. That happens after a join of a stricter build.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -47,6 +48,9 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 		case ok && t.Cached && resultEvicted(refused):
 			f.Tell("the cached result of this build was removed from the farm's store or turned out to be wrong, so the build runs again")
 			t.Cached = false
+			continue
+		case ok && t.Replaces != (build.ID{}) && refused.Code == build.CodeWrongState:
+			t.Replaces = build.ID{}
 			continue
 		case ok && refused.Code == build.CodeNotReady && time.Since(begun) < startTimeout:
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentTimeout:

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -23,5 +24,20 @@ func TestSubmitWaitsBrieflyForANewFarmsKey(t *testing.T) {
 				t.Errorf("taken must be %v: %v", taken, err)
 			}
 		})
+	}
+}
+
+func TestATryThatCannotReplaceItsBuildBecomesARequestOfItsOwn(t *testing.T) {
+	terms := &build.Terms{Replaces: build.ID{1}}
+	var named []build.ID
+	_, err := new(Farm).submit(t.Context(), terms, nil, func() (*gavelv1.Receipt, error) {
+		named = append(named, terms.Replaces)
+		if len(named) == 1 {
+			return nil, &api.RefusedError{Code: build.CodeWrongState}
+		}
+		return new(gavelv1.Receipt), nil
+	})
+	if err != nil || !slices.Equal(named, []build.ID{{1}, {}}) {
+		t.Errorf("the submissions have named %x, and ended with %v", named, err)
 	}
 }

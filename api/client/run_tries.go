@@ -70,6 +70,16 @@ func (f *Farm) earlierTries(ctx context.Context, b *gavelv1.Build) (reports []*R
 	return reports, nil
 }
 
+// withEarlierTries turns r, the report of the try b, into the report of the whole request.
+func (f *Farm) withEarlierTries(ctx context.Context, r *Report, b *gavelv1.Build) (*Report, error) {
+	earlier, err := f.earlierTries(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	r.addTries(earlier)
+	return r, nil
+}
+
 // addTries makes r the report of a whole request. `earlier` are the reports of the request's other tries, each with its own cost.
 func (r *Report) addTries(earlier []*Report) {
 	r.Replaces = earlier

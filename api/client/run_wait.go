@@ -23,22 +23,12 @@ import (
 // Wait waits until the newest try of a request has a result, and returns the request's report. It calls `seen`, which may
 // be nil, for each change of that build. It never submits a build again; Finish does.
 func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
-	r, last, err := f.waitForTry(ctx, f.lastKnownTry(ctx, id), seen)
+	id, _ = f.LastTry(ctx, id) // the wait outlasts a change of leader, and reports any other error
+	r, last, err := f.waitForTry(ctx, id, seen)
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := f.earlierTries(ctx, last)
-	if err != nil {
-		return nil, err
-	}
-	r.addTries(earlier)
-	return r, nil
-}
-
-// lastKnownTry is LastTry for a caller that waits for the build next. The wait outlasts a change of leader, and reports any other error.
-func (f *Farm) lastKnownTry(ctx context.Context, id [32]byte) [32]byte {
-	last, _ := f.LastTry(ctx, id)
-	return last
+	return f.withEarlierTries(ctx, r, last)
 }
 
 // waitForTry waits for one build, and returns its own report and its last state.
@@ -137,12 +127,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := f.earlierTries(ctx, b)
-	if err != nil {
-		return nil, err
-	}
-	r.addTries(earlier)
-	return r, nil
+	return f.withEarlierTries(ctx, r, b)
 }
 
 // Report returns the report of a placed order as it is now. Unlike Farm.Report, it knows whether another request pays.

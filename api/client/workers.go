@@ -62,7 +62,8 @@ type Worker struct {
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
 	// RestReason says why the worker takes no new builds in pools with prices until RestEndsWallMillis, in Unix
-	// milliseconds. RestBuild is the build that caused the rest. All are left out unless the worker rests.
+	// milliseconds. RestBuild is the build that caused the rest. All are left out unless the worker rests. The end is
+	// also left out after a rest, while the worker takes one build at a time and waits for that build to settle.
 	RestReason         string `json:"rest_reason,omitempty"`
 	RestBuild          string `json:"rest_build,omitempty"`
 	RestEndsWallMillis int64  `json:"rest_ends_wall_millis,omitempty"`

@@ -12,9 +12,9 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -143,7 +143,7 @@ func Parse(text string, role escrow.Role) (*Invitation, error) {
 	return v, err
 }
 
-var texts = regexp.MustCompile(`(?i)` + prefix + `[A-Za-z0-9_=-]*`)
+var texts = lazyregexp.New(`(?i)` + prefix + `[A-Za-z0-9_=-]*`)
 
 // Hide redacts all invitations in text, so that the text is safe to show.
 func Hide(text string) string { return texts.ReplaceAllLiteralString(text, prefix+"…") }

@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/build"
 )
 
@@ -36,11 +36,11 @@ func CheckIssuer(issuer string) error {
 }
 
 var (
-	repositories = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+$`)
-	numbers      = regexp.MustCompile(`^[0-9]{0,20}$`)
-	refs         = regexp.MustCompile(`^refs/(heads|tags)/(\*|[^\x00-\x20*?\[]+\*?)$`)
-	commits      = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
-	workflows    = regexp.MustCompile(`^\.github/workflows/[^/]+\.ya?ml$`)
+	repositories = lazyregexp.New(`^[\w.-]+(/[\w.-]+)+$`)
+	numbers      = lazyregexp.New(`^[0-9]{0,20}$`)
+	refs         = lazyregexp.New(`^refs/(heads|tags)/(\*|[^\x00-\x20*?\[]+\*?)$`)
+	commits      = lazyregexp.New(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+	workflows    = lazyregexp.New(`^\.github/workflows/[^/]+\.ya?ml$`)
 )
 
 // CheckRule returns an error if a CI rule has invalid values, or if no token could match it.

@@ -32,8 +32,7 @@ func Plain(err error) error {
 	if err == nil || errors.Is(err, api.ErrNoCluster) {
 		return err
 	}
-	var said statusError
-	if errors.As(err, &said) {
+	if said, ok := errors.AsType[statusError](err); ok {
 		return &plainError{err, said}
 	}
 	return err

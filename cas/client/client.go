@@ -26,8 +26,8 @@ type Options struct {
 	// Wait pauses before retry n, where 1 is the first retry. The default pause doubles from 50 ms to 3 s, and ends early
 	// when ctx ends.
 	Wait func(ctx context.Context, n int) error
-	// Outage, if set, makes calls keep retrying while the servers report that their store is full or not working. It is
-	// called with the reason when a call begins to wait.
+	// Outage, if set, makes calls keep retrying while no server answers, or while the servers report that their store is
+	// full or not working. A transfer then goes on where it broke off. Outage is called with the reason when a call begins to wait.
 	Outage func(error)
 }
 
@@ -75,7 +75,7 @@ func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) er
 		err := do(c.conns[int(at)%len(c.conns)])
 		repeat := n
 		switch {
-		case c.options.Outage != nil && cas.StoreFailed(err):
+		case c.options.Outage != nil && (cas.StoreFailed(err) || isUnanswered(err) && ctx.Err() == nil):
 			if waited++; waited == 1 {
 				c.options.Outage(err)
 			}
@@ -98,6 +98,11 @@ func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) er
 // permanent.
 func isRetryable(err error) bool {
 	return status.Code(err) == codes.Unavailable
+}
+
+// isUnanswered reports whether a connection has given up on reaching a server.
+func isUnanswered(err error) bool {
+	return status.Code(err) == codes.DeadlineExceeded
 }
 
 // translate converts a server's gRPC status to the matching error of package cas or context. Other errors are returned

@@ -34,6 +34,7 @@ type fake struct {
 	blobs map[string][]byte // by hash; guarded by mu
 	calls int               // guarded by mu
 	down  int               // calls to refuse as Unavailable; guarded by mu
+	away  int               // calls that end as if no server had answered; guarded by mu
 	cut   int               // bytes after which each stream breaks off; 0 is never
 	sent  int64             // bytes of uploads taken; guarded by mu
 	part  []byte            // of the upload under way; guarded by mu
@@ -51,6 +52,10 @@ func (f *fake) enter() error {
 	if f.down > 0 {
 		f.down--
 		return errDown
+	}
+	if f.away > 0 {
+		f.away--
+		return status.Error(codes.DeadlineExceeded, "no coordinator answers")
 	}
 	return nil
 }
@@ -418,5 +423,37 @@ func TestBatchesStayBelowTheMessageLimit(t *testing.T) {
 	}
 	if n != len(ds) {
 		t.Errorf("%d of %d blobs", n, len(ds))
+	}
+}
+
+// A worker on a slow line has no time to download a blob twice.
+func TestADownloadOutlastsAnOutage(t *testing.T) {
+	content := randomBytes(2 * streamBytes)
+	d := cas.Of(content)
+	f := &fake{cut: streamBytes}
+	options, told := atOnce, 0
+	options.Outage = func(error) { told++ }
+	c, err := New([]grpc.ClientConnInterface{f.connect(t)}, options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.blobs[d.Hash] = content
+	r, err := c.Open(t.Context(), d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	got := make([]byte, len(content))
+	if _, err := io.ReadFull(r, got[:streamBytes]); err != nil {
+		t.Fatal(err)
+	}
+	f.mu.Lock()
+	f.away = 3 * options.Attempts
+	f.mu.Unlock()
+	if _, err := io.ReadFull(r, got[streamBytes:]); err != nil || !bytes.Equal(got, content) {
+		t.Errorf("the download does not go on after the outage: %v", err)
+	}
+	if told != 1 {
+		t.Errorf("the outage was reported %d times", told)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -134,13 +135,13 @@ func TestSweepBesideUses(t *testing.T) {
 	var told []cas.Digest
 	var running sync.WaitGroup
 	running.Go(func() {
-		for i := len(ds) - 1; i >= 0; i-- {
+		for i, d := range slices.Backward(ds) {
 			missing, err := s.Missing(t.Context(), ds[i:i+1])
 			if err != nil {
 				t.Error(err)
 			}
 			if len(missing) == 0 {
-				told = append(told, ds[i])
+				told = append(told, d)
 			}
 		}
 	})

@@ -10,18 +10,33 @@ import (
 	"google.golang.org/grpc/resolver"
 )
 
-// bufferBytes is the most that one system call writes or reads. The flow-control windows keep gRPC's defaults. With
-// large windows, a sender on a slow link would get no response for so long that it would drop the connection.
+// bufferBytes is the most that one system call writes or reads.
 const bufferBytes = 128 << 10
 
-// Server returns the options of a server.
-func Server() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.WriteBufferSize(bufferBytes), grpc.ReadBufferSize(bufferBytes)}
+// loopbackWindow is the flow-control window between processes of one machine. By default gRPC fits a window to the
+// line, and follows nearly every message with a ping to measure it. That doubles the wake-ups of a small call.
+//
+// Other connections keep the default, because no fixed window suits both a distant line and a slow one. On a slow line
+// the sender would get no response for so long that it would drop the connection.
+const loopbackWindow = 4 << 20
+
+// Server returns the options of a server. loopback says that it listens only on a loopback address.
+func Server(loopback bool) []grpc.ServerOption {
+	options := []grpc.ServerOption{grpc.WriteBufferSize(bufferBytes), grpc.ReadBufferSize(bufferBytes)}
+	if loopback {
+		options = append(options, grpc.StaticStreamWindowSize(loopbackWindow), grpc.StaticConnWindowSize(loopbackWindow))
+	}
+	return options
 }
 
-// Client returns the dial options for fast blob transfers, followed by the given options.
-func Client(others ...grpc.DialOption) []grpc.DialOption {
-	return append([]grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes), grpc.WithResolvers(atEachDial{resolver.Get("passthrough")})}, others...)
+// Client returns the dial options for fast blob transfers, followed by the given options. loopback says that the
+// server has a loopback address.
+func Client(loopback bool, others ...grpc.DialOption) []grpc.DialOption {
+	options := []grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes), grpc.WithResolvers(atEachDial{resolver.Get("passthrough")})}
+	if loopback {
+		options = append(options, grpc.WithStaticStreamWindowSize(loopbackWindow), grpc.WithStaticConnWindowSize(loopbackWindow))
+	}
+	return append(options, others...)
 }
 
 // atEachDial is a gRPC resolver that lets the dialer resolve the host name at each dial. gRPC's default resolver caches

@@ -13,7 +13,7 @@ import (
 // A pod that was started again has its old name and a new address.
 func TestTheDialerGetsTheName(t *testing.T) {
 	dialed := make(chan string, 1)
-	conn, err := grpc.NewClient("localhost:7300", Client(grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := grpc.NewClient("localhost:7300", Client(false, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
 			select {
 			case dialed <- address:

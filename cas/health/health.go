@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -17,6 +16,7 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/base/httpretry"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/retry"
 )
 
@@ -75,7 +75,7 @@ func (w *Watch) Trouble() error {
 
 // hashes matches blob digests. They are removed from error texts, because every account can read why a store does not
 // work.
-var hashes = regexp.MustCompile(`[0-9a-f]{64}([/-][0-9]+\b)?`)
+var hashes = lazyregexp.New(`[0-9a-f]{64}([/-][0-9]+\b)?`)
 
 // Named converts err to a *cas.StoreError with this store's name. It does not record a failure.
 func (w *Watch) Named(err error) *cas.StoreError {

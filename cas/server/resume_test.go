@@ -163,3 +163,21 @@ func TestNegativeOffsetIsOutsideTheBlob(t *testing.T) {
 		}
 	}
 }
+
+// onPeers is a replicated store whose blobs are all on other machines.
+type onPeers struct{ memory }
+
+func (*onPeers) Missing(ctx context.Context, _ []cas.Digest) ([]cas.Digest, error) {
+	return cas.ArrivedIn(ctx), nil
+}
+
+// The last part of a resumed upload counted as the whole blob. So no peer was asked, and the client had to start again.
+func TestTheLastPartOfAnUploadFindsTheBlobOnPeers(t *testing.T) {
+	f, store := newFarm(t, nil), new(onPeers)
+	f.server.config.Instance = Instance{store, store}
+	content := randomBytes(1000)
+	name := cas.Resource{Upload: "u", Digest: cas.Of(content)}.String()
+	if n, err := send(t, bspb.NewByteStreamClient(f.as("alice")), name, content, 900, 1000); err != nil || n != 1000 {
+		t.Errorf("%d bytes are committed, want 1000: %v", n, err)
+	}
+}

@@ -30,7 +30,7 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	if err != nil {
 		return err
 	}
-	t, held, err := s.findUpload(ctx, account, first.ResourceName)
+	t, held, err := s.findUpload(ctx, account, first.ResourceName, first.WriteOffset == 0 && first.FinishWrite)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (s *Server) QueryWriteStatus(ctx context.Context, q *bspb.QueryWriteStatusR
 	if err != nil {
 		return nil, err
 	}
-	t, held, err := s.findUpload(ctx, account, q.ResourceName)
+	t, held, err := s.findUpload(ctx, account, q.ResourceName, false)
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +155,9 @@ type target struct {
 	packed bool // the data comes in zstd
 }
 
-// findUpload parses the resource name of an upload. held reports whether the account already has the blob.
-func (s *Server) findUpload(ctx context.Context, account [32]byte, resource string) (t target, held bool, err error) {
+// findUpload parses the resource name of an upload. held reports whether the account already has the blob. If all of
+// the upload has arrived, held may be false in error, because a search on other machines would cost as much as the write.
+func (s *Server) findUpload(ctx context.Context, account [32]byte, resource string, arrived bool) (t target, held bool, err error) {
 	plain, packed := cas.PlainName(resource)
 	name, err := cas.ParseWriteName(plain)
 	if err != nil {
@@ -165,6 +166,9 @@ func (s *Server) findUpload(ctx context.Context, account [32]byte, resource stri
 	view, err := s.viewOf(account, name.Instance, name.Blake3)
 	if err != nil {
 		return t, false, err
+	}
+	if arrived {
+		ctx = cas.Arrived(ctx, name.Digest)
 	}
 	missing, err := view.Missing(ctx, []cas.Digest{name.Digest})
 	return target{uploadKey{account, name}, view, packed}, len(missing) == 0, s.toStatus(ctx, err)

@@ -2,15 +2,15 @@ package tree
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/symlinks"
 )
 
 // notOnWindows matches a path that Windows refuses or interprets differently. Such a path has a reserved character, a
 // name that ends with a dot or a space, or the name of a device.
-var notOnWindows = regexp.MustCompile(`(?i)[\\:*?"<>|\x00-\x1f]|[. ](/|$)|(^|/)(con|prn|aux|nul|com[0-9]|lpt[0-9]|conin\$|conout\$)(/|$)`)
+var notOnWindows = lazyregexp.New(`(?i)[\\:*?"<>|\x00-\x1f]|[. ](/|$)|(^|/)(con|prn|aux|nul|com[0-9]|lpt[0-9]|conin\$|conout\$)(/|$)`)
 
 // checkNames returns an error if the entries cannot be written unchanged on the given system, which is a runtime.GOOS
 // value. File systems of macOS and Windows usually ignore case, so one file could silently replace another.

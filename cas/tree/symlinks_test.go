@@ -3,6 +3,7 @@
 package tree
 
 import (
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -77,9 +78,7 @@ func TestNodeProperties(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			root, added, err := loaded.WithDirectories([]string{"grown/out"})
-			for d, raw := range added {
-				m[d] = raw
-			}
+			maps.Copy(m, added)
 			if err == nil {
 				loaded, err = Load(t.Context(), m, root, Limits{})
 			}

@@ -95,7 +95,7 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	// Who has sent the content may read it, whether or not it comes to be stored. A crash may leave a
 	// blob that nobody can see, or a note of one that is not there. The uploader got no answer, and sends
 	// it again. The grant is written first and waited for last, so the blob's sync covers it.
-	granting, granted := deferredsync.Collect(ctx)
+	granting, granted := deferredsync.Collect(cas.Arrived(ctx, d))
 	err := cas.PutNoting(ctx, v.store, d, r, func() error { return v.access.Grant(granting, v.account, []cas.Digest{d}) })
 	return cmp.Or(err, granted())
 }
@@ -123,7 +123,7 @@ func (v View) PutAll(ctx context.Context, blobs []cas.Content) []error {
 			sent = append(sent, b.Digest)
 		}
 	}
-	granting, granted := deferredsync.Collect(ctx)
+	granting, granted := deferredsync.Collect(cas.Arrived(ctx, sent...))
 	var err error
 	if len(sent) > 0 {
 		err = v.access.Grant(granting, v.account, sent)

@@ -1,17 +1,17 @@
 package bazelruns
 
 import (
-	"regexp"
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/lazyregexp"
 )
 
 // TestMnemonic is the mnemonic of the actions that run a test.
 const TestMnemonic = "TestRunner"
 
 // testShard matches the part of an output's path that tells the shards of a test apart.
-var testShard = regexp.MustCompile(`shard_\d+_of_\d+`)
+var testShard = lazyregexp.New(`shard_\d+_of_\d+`)
 
 // ShardOf names the shard of a test that a note is about. It is empty for a test without shards.
 func ShardOf(n *gavelv1.InvocationNote) string { return testShard.FindString(n.Output) }

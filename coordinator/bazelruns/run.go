@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -39,10 +38,10 @@ type Run struct {
 	// Incomplete is true if events or notes were dropped. Its value is reliable only after Store.Load.
 	Incomplete bool
 
-	// Project is the name that a gavel run has given its project. Store.Load and Store.LoadProject set it.
-	Project string
-	// Warned lists the jobs that have passed with a warning. Store.Load and Store.LoadProject set it.
-	Warned []*gavelv1.InvocationNote
+	// JobsSummary is empty for a run of Bazel. Store.Load and Store.LoadProject set it.
+	JobsSummary
+	// Unfinished has the newest note of each job without a result, in the order of gavel.toml. Store.Load sets it.
+	Unfinished []*gavelv1.InvocationNote
 	// Actions and the other lists of notes are empty until Store.Load fills them.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
 	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones; a test that repeats itself is listed once
@@ -75,14 +74,8 @@ func (r *Run) Outcome() display.Outcome {
 	return ""
 }
 
-// Jobs reports whether the invocation is a gavel run. Each of its jobs is a build.
-func (r *Run) Jobs() bool { return strings.HasPrefix(r.ID, buildevents.JobsPrefix) }
-
-// JobsCommand returns the command of a run of jobs, such as "gavel release v1". Release 818b05d0 and older sent none.
-func (r *Run) JobsCommand() string { return "gavel " + cmp.Or(r.Command, "run") }
-
-// CachedFailure reports whether a note is about a job whose failure came from the cache.
-func CachedFailure(n *gavelv1.InvocationNote) bool { return n.Detail == buildevents.CachedFailure }
+// Count returns the number of the run's actions that have ended.
+func (r *Run) Count() int { return r.Cached + r.Built + r.Failed }
 
 // Bad reports whether a note is about an action, a target or a test that failed.
 func Bad(n *gavelv1.InvocationNote) bool {
@@ -128,7 +121,6 @@ func (r *Run) mergeHead(h *head) {
 // fillLists sorts notes into the run's lists. Bazel resends events after a broken connection, and such duplicates are
 // counted once.
 func (r *Run) fillLists(notes []*gavelv1.InvocationNote) {
-	r.Warned = nil // Store.LoadProject may have set it
 	targets, tests, console := map[string]*gavelv1.InvocationNote{}, map[string]*gavelv1.InvocationNote{}, map[int64]*gavelv1.InvocationNote{}
 	var failures, differences, catches firstNotes
 	r.RepeatedFailures, r.DifferingTests = 0, 0
@@ -141,15 +133,9 @@ func (r *Run) fillLists(notes []*gavelv1.InvocationNote) {
 	for _, n := range notes {
 		switch n.Kind {
 		case gavelv1.InvocationNote_KIND_UNSPECIFIED:
-			if n.Mnemonic == display.ProjectMnemonic {
-				r.Project = n.Output
-			}
 			r.Incomplete = r.Incomplete || n.Detail == buildevents.Incomplete
 		case gavelv1.InvocationNote_KIND_CACHED, gavelv1.InvocationNote_KIND_BUILT:
 			r.Actions = append(r.Actions, n)
-			if r.Jobs() && strings.HasPrefix(n.Detail, buildevents.WarningPrefix) && len(r.Warned) < maxSingledOut {
-				r.Warned = append(r.Warned, n)
-			}
 		case gavelv1.InvocationNote_KIND_FAILED:
 			r.Actions = append(r.Actions, n)
 			if failures.add(n) {
@@ -173,6 +159,9 @@ func (r *Run) fillLists(notes []*gavelv1.InvocationNote) {
 		case gavelv1.InvocationNote_KIND_CONSOLE:
 			console[n.Sequence] = n
 		}
+	}
+	if r.Jobs() {
+		r.fillJobs(notes)
 	}
 	r.Failures, r.Differences, r.Catches = failures.notes, differences.notes, catches.notes
 	timed := slices.DeleteFunc(slices.Clone(r.Actions), func(n *gavelv1.InvocationNote) bool { return n.RunMillis <= 0 })

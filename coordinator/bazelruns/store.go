@@ -45,7 +45,7 @@ type Store struct {
 	limit  int64 // of all runs, in bytes
 	retain func() time.Duration
 	// projects caches the projects of runs. A head has no project, because older releases could not read such a head.
-	projects caches.LockedLRU[runVersion, listedJobs]
+	projects caches.LockedLRU[runVersion, JobsSummary]
 
 	mu      sync.Mutex // is held while notes are written or runs are removed, and guards written
 	written int64      // since the last trim; an upper bound
@@ -53,7 +53,7 @@ type Store struct {
 
 // Open returns a store.
 func Open(c Config) *Store {
-	s := &Store{table: new(memory), limit: maxMemoryBytes, retain: c.Retain, projects: caches.NewLRU[runVersion, listedJobs](maxBytes / minRunBytes)}
+	s := &Store{table: new(memory), limit: maxMemoryBytes, retain: c.Retain, projects: caches.NewLRU[runVersion, JobsSummary](maxBytes / minRunBytes)}
 	if c.DB != nil {
 		s.table, s.limit = openEngine(s, c.DB, c.Mirror), maxBytes
 	}
@@ -171,39 +171,8 @@ func (s *Store) Load(ctx context.Context, r *Run) error {
 	var batches [][]byte
 	err := s.table.scan(ctx, r.key().prefix(batchRow), func(_, content []byte) { batches = append(batches, content) })
 	r.fillLists(notesOf(batches))
+	if err == nil {
+		s.cacheSummary(r)
+	}
 	return err
-}
-
-// runVersion names a run with the notes that it has at one time.
-type runVersion struct {
-	run        runKey
-	lastMillis int64
-}
-
-// listedJobs is what a list shows of a run of jobs, beside its head.
-type listedJobs struct {
-	project string
-	warned  []*gavelv1.InvocationNote // only the first
-}
-
-// LoadProject sets the project and the first warning of a run that List has returned. It is cheap enough to call for every run of a list.
-func (s *Store) LoadProject(ctx context.Context, r *Run) error {
-	if !r.Jobs() {
-		return nil
-	}
-	version := runVersion{r.key(), r.Last.UnixMilli()}
-	if known, ok := s.projects.Get(version); ok {
-		r.Project, r.Warned = known.project, known.warned
-		return nil
-	}
-	whole := *r
-	if err := s.Load(ctx, &whole); err != nil {
-		return err
-	}
-	r.Project = whole.Project
-	r.Warned = slices.Clone(whole.Warned[:min(len(whole.Warned), 1)])
-	if r.Project != "" { // a head may arrive from another coordinator before its batch
-		s.projects.Add(version, listedJobs{r.Project, r.Warned})
-	}
-	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -280,9 +281,7 @@ func (c *cluster) leader(ctx context.Context) (leader *Node, followers []*Node) 
 	for {
 		c.wires.mu.Lock()
 		nodes := make(map[string]*Node)
-		for name, n := range c.wires.nodes {
-			nodes[name] = n
-		}
+		maps.Copy(nodes, c.wires.nodes)
 		c.wires.mu.Unlock()
 		var wake []<-chan struct{}
 		leader, followers = nil, nil

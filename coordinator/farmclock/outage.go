@@ -14,6 +14,9 @@ const (
 	// outageMargin is how much farm time a duty has left when the leader pauses for it. The leader reads its clock twice
 	// in that time.
 	outageMargin = time.Second
+	// retryMargin is how much farm time each duty must have left when a pause ends early. A worker retries each command
+	// on its own, so one command may arrive three seconds after another.
+	retryMargin = 4 * time.Second
 	// scanEvery is the shortest time between two searches for duties near their end. A search reads all live builds.
 	scanEvery = 100 * time.Millisecond
 	// enoughHeard is the number of operators whose recent commands show that a large farm has no outage. Fewer may be
@@ -181,7 +184,7 @@ func (o *Outage) allDone(s *raftfsm.State, p *pause) bool {
 		}
 	}
 	for d, until := range finedDuties(s) {
-		if until <= s.Now()+outageMargin.Milliseconds() && !o.spent[d] {
+		if until <= s.Now()+retryMargin.Milliseconds() && !o.spent[d] {
 			return false
 		}
 	}

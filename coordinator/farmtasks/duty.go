@@ -57,9 +57,9 @@ type Salts interface {
 	Check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
 }
 
-// Combiner combines partial signatures as beacon.Group does. raftfsm.FSM implements it.
-type Combiner interface {
-	Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
+// Verifier verifies group signatures as beacon.VerifyBatch does. raftfsm.FSM implements it.
+type Verifier interface {
+	VerifyBeacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error
 }
 
 // Leader names the cluster's leader. consensus.Node implements it.
@@ -81,7 +81,7 @@ type Config struct {
 	Store    Store
 	Archive  *Archive // receives settled builds; if nil, no build is archived
 	Log      *slog.Logger
-	Combiner Combiner
+	Verifier Verifier
 	Leader   Leader
 	Salts    Salts // if nil, salted digests are not checked
 }
@@ -93,11 +93,12 @@ type Duties struct {
 	cluster ID
 	log     *slog.Logger
 
-	keys     *keyManager
-	partials *partials
-	crypto   chan struct{}        // a semaphore that allows one signature or decryption per processor
-	seen     atomic.Pointer[Look] // the last snapshot of the farm state; never nil, and read-only
-	loops    sync.WaitGroup
+	keys       *keyManager
+	partials   *partials
+	unverified unverified
+	crypto     chan struct{}        // a semaphore that allows one signature or decryption per processor
+	seen       atomic.Pointer[Look] // the last snapshot of the farm state; never nil, and read-only
+	loops      sync.WaitGroup
 }
 
 // New returns a coordinator's Duties, which Run then performs. If the node is not in a roster, its only duty is to archive builds.

@@ -224,10 +224,6 @@ func (d *Duties) broadcastPartial(ctx context.Context, members []build.Coordinat
 // signature. beacon.Threshold says how many are needed. A partial signature that fails the check is not deleted,
 // because it may be valid under a new group key that this node does not know yet.
 func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []build.Coordinator, demand raftfsm.Demand, msg []byte) (beacon.Signature, error) {
-	combine := (*beacon.Group).Combine
-	if d.config.Combiner != nil {
-		combine = d.config.Combiner.Combine
-	}
 	wrong := map[uint32]beacon.Partial{}
 	for {
 		parts, arrived, ok := d.partials.get(demand, members)
@@ -236,10 +232,13 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 		}
 		parts = slices.DeleteFunc(parts, func(p beacon.Partial) bool { return wrong[p.Index] == p })
 		if len(parts) >= beacon.Threshold(len(members)) {
-			var sig beacon.Signature
+			sig, ok := d.combineHonest(ctx, group, msg, parts)
+			if ok {
+				return sig, nil
+			}
 			var err error
 			if e := d.compute(ctx, func() {
-				if sig, err = combine(group, msg, parts); err != nil {
+				if sig, err = group.Combine(msg, parts); err != nil {
 					d.noteWrong(wrong, group, members, msg, parts)
 				}
 			}); e != nil {

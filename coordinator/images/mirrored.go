@@ -12,7 +12,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/ociimage"
 )
 
@@ -61,10 +61,7 @@ type mirrored struct {
 	revisions map[string]revision
 }
 
-// fileKeys is compiled at its first use, because its long repeats would delay the start of every gavel command.
-var fileKeys = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
-})
+var fileKeys = lazyregexp.New(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
 
 // Mirror registers the registry with a mirror, which copies its changes between the coordinators. Call it before the
 // registry is used.
@@ -89,7 +86,7 @@ func keyOf(file string) string { return filepath.Base(filepath.Dir(file)) + "/" 
 func (m *mirrored) load(ctx context.Context, kind string) error {
 	each := func(dir string, do func(key string) error) error {
 		return disk.Walk(ctx, dir, func(_ string, info fs.FileInfo) error {
-			if key := kind + "/" + info.Name(); fileKeys().MatchString(key) {
+			if key := kind + "/" + info.Name(); fileKeys.MatchString(key) {
 				return do(key)
 			}
 			return nil
@@ -222,7 +219,7 @@ func (r *Registry) Refresh(ctx context.Context) error {
 // Fetch gets the latest record of one image from the other coordinators, and returns that image. root is the image's
 // digest.
 func (r *Registry) Fetch(ctx context.Context, root string) (*Image, error) {
-	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys().MatchString(key) {
+	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys.MatchString(key) {
 		if err := r.mirrored.mirrored.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
@@ -300,7 +297,7 @@ func (m *mirrored) Put(ctx context.Context, items []mirror.Item) error {
 
 // decodeRevision reads another coordinator's revision, and checks that it belongs to its key.
 func decodeRevision(key string, raw []byte) (v revision, ok bool) {
-	if !fileKeys().MatchString(key) || json.Unmarshal(raw, &v) != nil {
+	if !fileKeys.MatchString(key) || json.Unmarshal(raw, &v) != nil {
 		return v, false
 	}
 	if len(v.Content) == 0 {

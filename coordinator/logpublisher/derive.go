@@ -11,7 +11,6 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/keys"
 	"gavel/verify/logleaves"
 	"gavel/verify/tlog"
 )
@@ -129,7 +128,10 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 		}
 		c.Ends = attest.Ends(ends)
 	}
-	leaves, err := c.Leaves(func(attempt int) ([]byte, error) { return Statement(t, attempt, a, m) }, func(statement []byte) ([]byte, error) { return attest.Sign(statement, signer) }, clusterKey)
+	stated := func(attempt int, signed func([]byte) bool) ([]byte, error) {
+		return statementOf(t, attempt, a, m, signed)
+	}
+	leaves, err := c.Leaves(stated, func(statement []byte) ([]byte, error) { return attest.Sign(statement, signer) }, clusterKey)
 	if errors.Is(err, attest.ErrSummary) {
 		// A name in the summary cannot be written as JSON, so the log has only the
 		// transcript.
@@ -165,10 +167,10 @@ func (d *derived) undelivered(item *raftfsm.CertifiedItem, t *build.Transcript) 
 	return err
 }
 
-// Statement returns the statement that the author of an attempt signed, derived from the
-// transcript. If several forms are accepted, it returns the one that matches the signature.
+// statementOf returns the statement that the author of an attempt signed, derived from the
+// transcript. If several forms are accepted, it returns the one for which `signed` is true.
 // The error wraps attest.ErrProvenance if there can be no statement.
-func Statement(t *build.Transcript, attempt int, a *action.Action, m *build.Manifest) ([]byte, error) {
+func statementOf(t *build.Transcript, attempt int, a *action.Action, m *build.Manifest, signed func([]byte) bool) ([]byte, error) {
 	of := &t.Build.Attempts[attempt]
 	party, ok := t.Party(of.Worker)
 	if !ok {
@@ -180,7 +182,7 @@ func Statement(t *build.Transcript, attempt int, a *action.Action, m *build.Mani
 	var err error
 	for _, by.Form = range attest.FormUnder(t.Build.Rules).Accepted() {
 		statement, err = a.Provenance(by, m).Statement()
-		if err != nil || keys.Verify(party.Key, attest.Payload(statement), of.Opening.Signature) == nil {
+		if err != nil || signed(statement) {
 			break
 		}
 	}

@@ -51,7 +51,7 @@ func TestStatementHasTheFormThatItsAuthorSigned(t *testing.T) {
 			return statement
 		}
 		of.Opening.Signature = ed25519.Sign(private, attest.Payload(in(c.signed)))
-		got, err := Statement(tr, 0, a, m)
+		got, err := statementOf(tr, 0, a, m, func(st []byte) bool { return ed25519.Verify(public, attest.Payload(st), of.Opening.Signature) })
 		if err != nil || !bytes.Equal(got, in(c.want)) {
 			t.Errorf("under rules %d, signed in form %d: %s, %v", c.rules, c.signed, got, err)
 		}

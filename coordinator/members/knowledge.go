@@ -22,7 +22,8 @@ func RaftID(founders []build.Coordinator, id build.ID) string {
 type Knowledge struct {
 	Self       build.ID
 	Founders   []build.Coordinator
-	Configured map[build.ID]build.Addresses // these come before all other addresses
+	Moves      Moves                        // these come before all other addresses
+	Configured map[build.ID]build.Addresses // and then these
 	Rosters    build.Rosters                // may be ahead of Listed
 	Listed     []raftfsm.Member             // by the farm state
 	Version    uint64                       // of the roster in the farm state
@@ -33,7 +34,7 @@ type Knowledge struct {
 // machine has taken over the address of a former member, that member is left out.
 func (k *Knowledge) Members() (all []Member) {
 	add := func(c *build.Coordinator, standing Standing) {
-		at := k.addresses(c.ID)
+		at := k.Addresses(c.ID)
 		m := Member{ID: c.ID, Name: c.Name, Address: at.API, RaftID: RaftID(k.Founders, c.ID), RaftAddress: at.Raft, Standing: standing}
 		taken := c.ID != k.Self && at.Raft == k.Configured[k.Self].Raft ||
 			slices.ContainsFunc(all, func(o Member) bool { return o.ID == m.ID || o.RaftAddress == at.Raft })
@@ -70,9 +71,9 @@ func (k *Knowledge) Members() (all []Member) {
 	return all
 }
 
-// addresses returns a coordinator's addresses. It prefers the configuration, then the farm state, and then the newest
-// roster that lists the coordinator.
-func (k *Knowledge) addresses(id build.ID) build.Addresses {
+// Addresses returns a coordinator's addresses. It prefers its last move, then the configuration, then the farm state, and
+// then the newest roster that lists the coordinator.
+func (k *Knowledge) Addresses(id build.ID) build.Addresses {
 	at := k.Configured[id]
 	for _, m := range k.Listed {
 		if m.ID == id {
@@ -84,5 +85,6 @@ func (k *Knowledge) addresses(id build.ID) build.Addresses {
 			at = k.Rosters[v].Addresses[i]
 		}
 	}
-	return at
+	moved := k.Moves[id].At()
+	return build.Addresses{API: cmp.Or(moved.API, at.API), Raft: cmp.Or(moved.Raft, at.Raft), Log: cmp.Or(moved.Log, at.Log)}
 }

@@ -91,8 +91,13 @@ func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 	if _, err := io.ReadFull(cas.Verify(d, r), content); err != nil {
 		return err
 	}
+	if note != nil { // first, so that a grant travels with the blob
+		if err := note(); err != nil {
+			return err
+		}
+	}
 	batch := &gavelv1.MirrorItems{Shelf: b.mirrored.name, Items: []*gavelv1.MirrorItem{{Key: d.String(), Content: content}}}
-	return b.mirrored.send(ctx, batch, func() error { return b.here.PutNoting(ctx, d, bytes.NewBuffer(content), note) })
+	return b.mirrored.send(ctx, batch, func() error { return b.here.Put(ctx, d, bytes.NewBuffer(content)) })
 }
 
 // PutAll implements cas.Batcher. It writes all blobs to this machine's disk. Meanwhile it sends the peers as many small

@@ -6,17 +6,32 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/visibility"
+	"gavel/coordinator/quorumcall"
 	"gavel/internal/base/deferredsync"
 )
 
 // Grants mirrors the records that say which blobs each account may read.
 func (m *Mirror) Grants(here *visibility.Accounts) visibility.ManyAccess {
-	return grants{here, m.Add("grants", localGrants{here}, 0)}
+	m.grants = m.Add("grants", localGrants{here}, 0)
+	return grants{here, m.grants}
+}
+
+// CarryGrants sends the grants of uploads in the calls of this store whenever `understood` returns true, so that an upload and its
+// grant cost one call and one sync at each peer. Call it after Mirror.Grants, and before the first upload.
+func (b *Blobs) CarryGrants(understood func() bool) {
+	b.mirrored.mirror.carrier = func() *Store {
+		if understood() {
+			return b.mirrored
+		}
+		return nil
+	}
 }
 
 type grants struct {
@@ -59,9 +74,49 @@ func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) er
 	if err := g.Accounts.Grant(here, account, ds); err != nil {
 		return g.store.wrapLocalError(err)
 	}
-	spread := make(chan error, 1)
-	go func() { spread <- g.store.Spread(ctx, keysOf(ds, grantKey(account))...) }()
-	return deferredsync.Do(ctx, func() error { return cmp.Or(g.store.wrapLocalError(synced()), <-spread) })
+	var carrier *Store
+	if len(cas.ArrivedIn(ctx)) > 0 { // a grant without an upload must not fail because the peers have no room for blobs
+		carrier = g.store.mirror.carrier()
+	}
+	spread := g.enqueue(carrier, keysOf(ds, grantKey(account)))
+	return deferredsync.Do(ctx, func() error { return spread(ctx, synced) })
+}
+
+// enqueue adds grants to the next calls to the peers. With a carrier, they wait in its calls for their upload. The
+// returned function starts the calls, and calls `here` to sync this machine's copies. It returns nil when a majority
+// has the grants.
+func (g grants) enqueue(carrier *Store, keys []string) func(ctx context.Context, here func() error) error {
+	via := cmp.Or(carrier, g.store)
+	var calls []*merged[*gavelv1.MirrorItem, quorumcall.Roster]
+	parts := slices.Collect(slices.Chunk(keys, maxKeys))
+	if !g.store.mirror.roster().Alone() {
+		for _, part := range parts {
+			items := make([]*gavelv1.MirrorItem, len(part))
+			for i, key := range part {
+				items[i] = &gavelv1.MirrorItem{Key: key, Grant: carrier != nil}
+			}
+			calls = append(calls, via.enqueue(items))
+		}
+	}
+	if carrier == nil {
+		via.takes.start()
+	}
+	return func(ctx context.Context, here func() error) error {
+		for _, call := range calls {
+			call.start()
+		}
+		if err := here(); err != nil {
+			return g.store.wrapLocalError(err)
+		}
+		for i, call := range calls {
+			of, err := call.wait(ctx)
+			if err != nil {
+				return err
+			}
+			g.store.confirmed.add(of.Changed, parts[i]...)
+		}
+		return nil
+	}
 }
 
 // localGrants implements Local for this machine's grants, the records that say which account may read which blob. An
@@ -94,13 +149,13 @@ func (l localGrants) Put(ctx context.Context, items []Item) error {
 		}
 		of[account] = append(of[account], d)
 	}
-	ctx, synced := deferredsync.Collect(ctx)
+	granting, synced := deferredsync.Collect(ctx)
 	for account, ds := range of {
-		if err := l.accounts.Grant(ctx, account, ds); err != nil {
+		if err := l.accounts.Grant(granting, account, ds); err != nil {
 			return err
 		}
 	}
-	return synced()
+	return deferredsync.Do(ctx, synced)
 }
 
 func (l localGrants) List(ctx context.Context, visit func(Stamp) error) error {

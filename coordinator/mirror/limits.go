@@ -10,9 +10,10 @@ const (
 	// linkBytes is the size up to which a blob has no file of its own in the store, and so cannot be hard-linked.
 	linkBytes = 64 << 10
 	// confirmedFor is how long this node remembers that a majority of the coordinators has an item. During that time it
-	// does not ask the peers about the item, so they may learn of the item's next use that much later.
+	// does not ask the peers about the item, so they may learn of the item's next use that much later. It remembers
+	// the items that it has taken from a peer for as long.
 	//
-	// maxConfirmed limits how many items of one Store are added to this cache in half of that time.
+	// maxConfirmed limits how many items of one Store are added to each of these caches in half of that time.
 	confirmedFor = 4 * time.Second
 	maxConfirmed = 32 << 10
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.

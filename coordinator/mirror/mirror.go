@@ -87,6 +87,10 @@ type Mirror struct {
 	missed  chan struct{} // signalled when a comparison is due, as after a missed write
 	copying chan struct{} // a lock that allows one comparison at a time, so that nothing is copied twice
 
+	grants *Store // nil unless Grants was called
+	// carrier returns the store whose calls also carry the grants, or nil. It is set by Blobs.CarryGrants.
+	carrier func() *Store
+
 	loss atomic.Int32 // whether this store has lost items; one of the constants `whole`, `partial` and `emptied`
 
 	mu       sync.Mutex // guards the fields below
@@ -110,7 +114,7 @@ type peerState struct {
 func New(c Config) *Mirror {
 	m := &Mirror{
 		config: c, missed: make(chan struct{}, 1), copying: make(chan struct{}, 1),
-		peers: map[build.ID]*peerState{}, reading: map[string]chan struct{}{},
+		peers: map[build.ID]*peerState{}, reading: map[string]chan struct{}{}, carrier: func() *Store { return nil },
 	}
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
@@ -124,6 +128,10 @@ func (m *Mirror) Close() error {
 
 // Store is one kind of mirrored item, such as blobs or logs, across all coordinators.
 type Store struct {
+	// Apart gives each write a call of its own, for items that a peer refuses or syncs one by one. Set it before the
+	// first write.
+	Apart bool
+
 	mirror *Mirror
 	name   string
 	local  Local
@@ -131,7 +139,8 @@ type Store struct {
 	links  *links // nil unless Blobs.Beside was called
 	uses   *uses  // nil unless ShareUses was called
 
-	confirmed *confirmed
+	confirmed recentKeys // the items that a majority has stored and marked as used
+	taken     recentKeys // the items that a peer has sent to all, and that this machine has synced
 	takes     merger[*gavelv1.MirrorItem, quorumcall.Roster]
 	haves     merger[string, *quorumcall.Round[[]uint64]]
 }
@@ -140,7 +149,7 @@ type Store struct {
 func (m *Mirror) Add(name string, local Local, retain time.Duration) *Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &Store{mirror: m, name: name, local: local, retain: retain, confirmed: new(confirmed)}
+	s := &Store{mirror: m, name: name, local: local, retain: retain}
 	m.stores = append(m.stores, s)
 	return s
 }

@@ -65,6 +65,7 @@ func play(t *testing.T, n int, test func(*testing.T, []*mirrortest.Node, []store
 			check(t, err)
 			accounts := visibility.NewAccounts(kvtest.Open(t))
 			stores[i] = store{dir, here, m.Blobs("blobs", here, retain, nil), m.Grants(accounts), m.Names(blake3names.New(kvtest.Open(t), dir+"-names"), retain)}
+			stores[i].blobs.CarryGrants(func() bool { return true })
 		}
 		test(t, nodes, stores)
 	})
@@ -241,6 +242,7 @@ func TestReadGoesOnWhenItsSourceVanishes(t *testing.T) {
 }
 
 func TestNewMemberHasEverything(t *testing.T) {
+	longtest.Slow(t)
 	play(t, 4, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		mirrortest.Stand(t, nodes, member, member, member, outside)
 		var all []cas.Digest
@@ -268,6 +270,7 @@ func TestNewMemberHasEverything(t *testing.T) {
 }
 
 func TestUseElsewhereKeepsABlob(t *testing.T) {
+	longtest.Slow(t)
 	play(t, 2, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		used, unused := put(t, stores[0].blobs, "used"), put(t, stores[0].blobs, "unused")
 		time.Sleep(2 * retain)

@@ -87,11 +87,7 @@ func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.Mir
 	if !ok {
 		return nil, status.Error(codes.PermissionDenied, "the caller is not another coordinator of this cluster")
 	}
-	whole, err := store.unpack(ctx, from, q)
-	if err == nil && !whole {
-		err = status.Error(codes.NotFound, "the caller no longer has the items that it offered")
-	}
-	return &gavelv1.MirrorTakeResponse{}, err
+	return &gavelv1.MirrorTakeResponse{}, store.take(ctx, from, q)
 }
 
 func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {

@@ -42,26 +42,41 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	if s.mirror.roster().Alone() {
 		return s.wrapLocalError(here())
 	}
-	keys, bytes := make([]string, len(batch.Items)), 0
-	for i, item := range batch.Items {
-		keys[i], bytes = item.Key, bytes+len(item.Content)
+	var wait func(context.Context) (quorumcall.Roster, error)
+	if s.Apart || slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) { // a large item may take minutes
+		wait = func(ctx context.Context) (quorumcall.Roster, error) { return s.offer(ctx, batch) }
+	} else {
+		wait = s.enqueue(batch.Items).wait
 	}
-	// Calls with a large item are not merged with others, because a large item may take minutes.
-	wait := func(ctx context.Context) (quorumcall.Roster, error) { return s.offer(ctx, batch) }
-	if !slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) {
-		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (quorumcall.Roster, error) {
-			return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: items})
-		})
-		wait = call.wait
-	}
+	s.takes.start()
 	if err := here(); err != nil {
 		return s.wrapLocalError(err)
 	}
 	of, err := wait(ctx)
 	if err == nil {
-		s.confirmed.add(of.Changed, keys...)
+		s.confirmed.add(of.Changed, itemKeys(batch.Items)...)
 	}
 	return err
+}
+
+// enqueue adds small items to the store's next call to the peers, and returns that call without starting it.
+func (s *Store) enqueue(items []*gavelv1.MirrorItem) *merged[*gavelv1.MirrorItem, quorumcall.Roster] {
+	bytes := 0
+	for _, item := range items {
+		bytes += len(item.Content)
+	}
+	call, _ := s.takes.join(items, bytes, func(all []*gavelv1.MirrorItem) (quorumcall.Roster, error) {
+		return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: all})
+	})
+	return call
+}
+
+func itemKeys(items []*gavelv1.MirrorItem) []string {
+	keys := make([]string, len(items))
+	for i, item := range items {
+		keys[i] = item.Key
+	}
+	return keys
 }
 
 // offer sends a batch to all peers, and waits until a majority has accepted it. This node counts as having accepted it.
@@ -225,6 +240,11 @@ func (s *Store) fetch(ctx context.Context, keys []string, thorough bool) error {
 //
 // The callback `lacking` looks up many items on this machine at once, records their use, and returns the absent ones.
 func (s *Store) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
+	if len(ds) == 1 && slices.Equal(ds, cas.ArrivedIn(ctx)) {
+		if missing, err = lacking(ctx, ds); err != nil || len(missing) > 0 {
+			return missing, s.wrapLocalError(err)
+		}
+	}
 	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {
 		return nil, err
 	}
@@ -264,10 +284,13 @@ func (s *Store) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 
 type lookup func(context.Context, []cas.Digest) ([]cas.Digest, error)
 
-// unconfirmed returns the digests that the peers must be asked about. It omits items that are both on this machine and in s.confirmed.
+// unconfirmed returns the digests that the peers must be asked about. It omits items that are on this machine and in
+// s.confirmed. Under cas.OwnCopy it also omits those in s.taken.
 func (s *Store) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
-	roster := s.mirror.config.Members.Changed()
-	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return !s.confirmed.has(roster, key(d)) })
+	roster, own := s.mirror.config.Members.Changed(), cas.IsOwnCopy(ctx)
+	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool {
+		return !s.confirmed.has(roster, key(d)) && !(own && s.taken.has(roster, key(d)))
+	})
 	if len(known) == 0 {
 		return ds, nil
 	}

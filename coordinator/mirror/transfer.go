@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/members"
+	"gavel/internal/base/deferredsync"
 )
 
 // pack reads the items with the given keys into one message, in order. It stops when the message is full.
@@ -52,6 +54,37 @@ func (s *Store) item(ctx context.Context, key string) (*gavelv1.MirrorItem, erro
 		_, err = io.ReadFull(r, item.Content)
 	}
 	return item, err
+}
+
+// take stores a batch that a peer has sent to all coordinators. Grants in the batch share the sync of its blobs.
+func (s *Store) take(ctx context.Context, from members.Peer, batch *gavelv1.MirrorItems) error {
+	roster, grants := s.mirror.config.Members.Changed(), s.mirror.grants
+	carried, own := new(gavelv1.MirrorItems), &gavelv1.MirrorItems{Enough: batch.Enough}
+	for _, item := range batch.Items {
+		if item.Grant {
+			carried.Items = append(carried.Items, item)
+		} else {
+			own.Items = append(own.Items, item)
+		}
+	}
+	granting, granted := deferredsync.Collect(ctx)
+	if len(carried.Items) > 0 {
+		if _, err := grants.unpack(granting, from, carried); err != nil {
+			return err
+		}
+	}
+	whole, err := s.unpack(ctx, from, own)
+	if err = cmp.Or(err, s.wrapLocalError(granted())); err != nil {
+		return err
+	}
+	if !whole {
+		return status.Error(codes.NotFound, "the caller no longer has the items that it offered")
+	}
+	s.taken.add(roster, itemKeys(own.Items)...)
+	if len(carried.Items) > 0 {
+		grants.taken.add(roster, itemKeys(carried.Items)...)
+	}
+	return nil
 }
 
 // unpack stores a peer's batch, and reads its large items from the peer. whole is false if the

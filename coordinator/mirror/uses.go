@@ -58,12 +58,17 @@ func (s *Store) used(ds ...cas.Digest) {
 	defer u.mu.Unlock()
 	for _, d := range ds {
 		told, _ := u.told.Get(d)
-		if now.Sub(told) >= every && len(u.untold) < maxUses && (every < confirmedFor || !s.confirmed.has(of.Changed, d.String())) {
+		if now.Sub(told) >= every && len(u.untold) < maxUses && (every < confirmedFor || !s.justShared(of.Changed, d.String())) {
 			u.told.Add(d, now)
 			u.untold[d] = struct{}{}
 			retry.Wake(u.wake)
 		}
 	}
+}
+
+// justShared reports whether the peers have heard of an item in the last seconds, from this machine or from another.
+func (s *Store) justShared(roster <-chan struct{}, key string) bool {
+	return s.confirmed.has(roster, key) || s.taken.has(roster, key)
 }
 
 // copyUnused copies an item from the first peer that has it, without marking the item as used there. It reports success.

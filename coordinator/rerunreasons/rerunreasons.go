@@ -36,6 +36,7 @@ const (
 
 	// These bound the search for earlier runs. A note has about 400 bytes in memory.
 	maxEarlierRuns   = 100
+	maxSearchedRuns  = 1_000 // also those of other projects
 	maxEarlierNotes  = 200_000
 	maxEarlierBuilds = 500
 
@@ -84,7 +85,7 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	}
 	r, err := s.findRun(ctx, caller, in.Invocation)
 	if in.Invocation == "" && in.Action == "" && (err == nil || status.Code(err) == codes.NotFound) {
-		if b := s.newestBuild(ctx, caller); b != nil && (r == nil || s.began(b).After(r.First)) {
+		if b := s.newestBuild(ctx, caller); b != nil && (r == nil || s.began(b).After(lastSubmission(r))) {
 			return s.OfBuild(ctx, b, callTimeout)
 		}
 	}
@@ -101,6 +102,15 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	return s.OfActions(ctx, r, asked, callTimeout)
 }
 
+// lastSubmission returns the time after which a build counts as newer than r. The builds of a run of jobs look like
+// those of gavel submit, and begin at any time during that run.
+func lastSubmission(r *bazelruns.Run) time.Time {
+	if r.Jobs() {
+		return r.Last
+	}
+	return r.First
+}
+
 // findRun returns the invocation whose id begins with a prefix, or the caller's own newest.
 func (s *Server) findRun(ctx context.Context, caller build.ID, prefix string) (*bazelruns.Run, error) {
 	runs, err := s.farm.TeamInvocations(ctx, "")
@@ -110,7 +120,7 @@ func (s *Server) findRun(ctx context.Context, caller build.ID, prefix string) (*
 	whole := len(prefix) < minPrefix || slices.ContainsFunc(runs, func(r *bazelruns.Run) bool { return r.ID == prefix })
 	runs = slices.DeleteFunc(runs, func(r *bazelruns.Run) bool {
 		if prefix == "" {
-			return r.Account != caller
+			return r.Account != caller || r.Jobs() && r.Count() == 0
 		}
 		return !strings.HasPrefix(r.ID, prefix) || whole && r.ID != prefix
 	})
@@ -174,7 +184,9 @@ func (s *Server) OfActions(ctx context.Context, r *bazelruns.Run, asked []*gavel
 		title = "bazel " + r.Command
 	}
 	if len(asked) == 1 && len(r.Actions) > 1 {
-		q.Subject, title = "This action", strings.TrimSpace(asked[0].Mnemonic+" "+asked[0].Target)+" in "+title
+		_, step := display.Nouns(r.ID)
+		q.Subject = "This " + step
+		title = strings.TrimSpace(asked[0].Mnemonic+" "+asked[0].Target) + " in " + title
 	}
 	e, err := s.trace(ctx, q)
 	if err == nil {
@@ -198,31 +210,40 @@ func (s *Server) runOf(r *bazelruns.Run) *explain.Run {
 	return &explain.Run{ID: r.ID, Actions: r.Actions, Store: storeOf(s.farm, r.Account)}
 }
 
-// earlierRuns loads, one by one, the runs that began before r. Those of its account or its CI rule come first,
-// because others of the team may work on other branches.
+// earlierRuns loads, one by one, the runs of the same project that began before r. Those of its account or its CI rule
+// come first, because others of the team may work on other branches.
 func (s *Server) earlierRuns(r *bazelruns.Run, newestFirst []*bazelruns.Run) func(context.Context) (*explain.Run, error) {
 	var own, others []*bazelruns.Run
 	for _, x := range newestFirst {
 		switch {
-		case !x.First.Before(r.First) || x.Cached+x.Built+x.Failed == 0:
+		case !x.First.Before(r.First) || x.Count() == 0:
 		case x.Account == r.Account || r.Rule != "" && x.Rule == r.Rule:
 			own = append(own, x)
 		default:
 			others = append(others, x)
 		}
 	}
-	rest, notes := append(own, others...), 0
-	rest = rest[:min(len(rest), maxEarlierRuns)]
+	rest := append(own, others...)
+	rest = rest[:min(len(rest), maxSearchedRuns)]
+	var loaded, notes int
 	return func(ctx context.Context) (*explain.Run, error) {
-		if len(rest) == 0 || notes >= maxEarlierNotes {
-			return nil, nil
+		for len(rest) > 0 && loaded < maxEarlierRuns && notes < maxEarlierNotes {
+			x := *rest[0]
+			rest = rest[1:]
+			if !s.farm.Bazel.MayBeOf(&x, r.Project) {
+				continue
+			}
+			if err := errors.Join(ctx.Err(), s.farm.Bazel.Load(ctx, &x)); err != nil {
+				return nil, err
+			}
+			if x.Project != r.Project {
+				continue
+			}
+			loaded++
+			notes += len(x.Actions)
+			return s.runOf(&x), nil
 		}
-		x := *rest[0]
-		if err := errors.Join(ctx.Err(), s.farm.Bazel.Load(ctx, &x)); err != nil {
-			return nil, err
-		}
-		rest, notes = rest[1:], notes+len(x.Actions)
-		return s.runOf(&x), nil
+		return nil, nil
 	}
 }
 

@@ -103,5 +103,5 @@ func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*bazelruns.R
 			return r.Account != caller && !isTeammateOf(st, reader, r.Account, r.Rule)
 		})
 	})
-	return runs, err
+	return bazelruns.WithoutContinued(runs), err
 }

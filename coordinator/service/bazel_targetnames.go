@@ -24,7 +24,7 @@ const (
 	maxNamingRuns  = 32
 	maxNamingNotes = 100_000
 	// liveWithin limits the search for the name of a build that has no verdict yet. The name is looked for only in Bazel
-	// invocations that have reported to the farm within this time.
+	// invocations that still run, or have reported to the farm within this time.
 	liveWithin = time.Minute
 )
 
@@ -92,7 +92,7 @@ func (s *Server) runsNear(b *gavelv1.Build, runs []*bazelruns.Run) (near []*baze
 	}
 	distance := func(r *bazelruns.Run) time.Duration { return max(0, r.First.Sub(began), began.Sub(r.Last)) }
 	for _, r := range runs {
-		if r.Account == build.ID(b.Requester) && r.Cached+r.Built+r.Failed > 0 && (b.Verdict != "" || distance(r) < liveWithin) {
+		if r.Account == build.ID(b.Requester) && (r.Count() > 0 || r.Jobs()) && (b.Verdict != "" || r.Outcome() == display.Running || distance(r) < liveWithin) {
 			near = append(near, r)
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Server) runsNear(b *gavelv1.Build, runs []*bazelruns.Run) (near []*baze
 
 func namesByBuild(r *bazelruns.Run) map[string][]*gavelv1.InvocationNote {
 	names := map[string][]*gavelv1.InvocationNote{}
-	for _, n := range r.Actions {
+	for _, n := range slices.Concat(r.Actions, r.Unfinished) {
 		id := string(n.Build)
 		if n.Target != "" {
 			names[id] = append(names[id], &gavelv1.InvocationNote{Build: n.Build, Row: n.Row, Target: n.Target, Mnemonic: n.Mnemonic})
@@ -113,7 +113,7 @@ func namesByBuild(r *bazelruns.Run) map[string][]*gavelv1.InvocationNote {
 			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: r.Commit})
 		}
 		if r.Project != "" {
-			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Mnemonic: display.ProjectMnemonic, Output: r.Project})
+			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Mnemonic: display.ProjectMnemonic, Output: r.Project, Detail: r.Edits})
 		}
 	}
 	return names

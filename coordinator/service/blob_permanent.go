@@ -60,7 +60,7 @@ func (s Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note fu
 // log therefore never waits for a deleted blob, and the statements of old builds stay available.
 //
 // An action that cannot be decoded is an error, because the transparency log would wait for that action forever.
-func (b *Blobs) copyToPermanentStore(ctx context.Context, of *build.Build, m *build.Manifest) error {
+func (b *Blobs) copyToPermanentStore(ctx context.Context, of *build.Build, m *build.Manifest, put func(context.Context, cas.Store, [][]byte) error) error {
 	a, blobs, err := b.actionOf(ctx, of)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (b *Blobs) copyToPermanentStore(ctx context.Context, of *build.Build, m *bu
 		}
 		blobs = append(blobs, ends)
 	}
-	if err := putMissing(ctx, b.store.Kept, blobs); err != nil {
+	if err := put(ctx, b.store.Kept, blobs); err != nil {
 		return fmt.Errorf("retaining the statement's blobs: %w", err)
 	}
 	return nil
@@ -90,9 +90,18 @@ func putMissing(ctx context.Context, to cas.Store, blobs [][]byte) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	batch := make([]cas.Content, len(missing))
-	for i, d := range missing {
-		batch[i] = cas.Content{Digest: d, Data: content[d]}
+	blobs = nil
+	for _, d := range missing {
+		blobs = append(blobs, content[d])
+	}
+	return putAll(ctx, to, blobs)
+}
+
+// putAll stores blobs with one write.
+func putAll(ctx context.Context, to cas.Store, blobs [][]byte) error {
+	batch := make([]cas.Content, len(blobs))
+	for i, raw := range blobs {
+		batch[i] = cas.Content{Digest: cas.Of(raw), Data: raw}
 	}
 	return cmp.Or(cas.PutAll(ctx, to, batch)...)
 }

@@ -26,7 +26,7 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 	defer leave()
 	v := s.ViewFor(caller, b)
 	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waitReasons(st, b, caller) })
-	if err := s.showNextTry(v, caller, b); err != nil {
+	if err := s.showNextTry(ctx, v, caller, b); err != nil {
 		return nil, err
 	}
 	return s.withReasons(ctx, caller, b, v), nil

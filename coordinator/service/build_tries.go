@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -13,7 +14,7 @@ import (
 
 // showNextTry adds to a build's view the build that has replaced it. A worker of the build does not see it, because it asks
 // about its own run and not about the request.
-func (s *Server) showNextTry(v *gavelv1.Build, caller build.ID, b *build.Build) error {
+func (s *Server) showNextTry(ctx context.Context, v *gavelv1.Build, caller build.ID, b *build.Build) error {
 	if b.Verdict == 0 || slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == caller }) {
 		return nil
 	}
@@ -27,7 +28,17 @@ func (s *Server) showNextTry(v *gavelv1.Build, caller build.ID, b *build.Build) 
 			return status.Errorf(codes.Unavailable, "%s cannot read its archive: %v", s.Name, err)
 		}
 	}
-	if next != (build.ID{}) {
+	if next == (build.ID{}) {
+		return nil
+	}
+	later, err := s.find(ctx, next)
+	if status.Code(err) == codes.NotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if b.CheckNextTry(&later.Terms).Code == build.Done { // the farm state cannot check a try that names an archived build
 		v.ReplacedBy = idBytes(next)
 	}
 	return nil

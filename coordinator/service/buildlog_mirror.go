@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -20,12 +19,16 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 )
 
 // Mirror adds the logs to the mirror m. Call it before the logs are used.
-func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Mirrored(), 0) }
+func (l *Logs) Mirror(m *mirror.Mirror) {
+	l.copies = m.Add("logs", l.Mirrored(), 0)
+	l.copies.Apart = true
+}
 
 // Mirrored returns the interface through which a mirror reads and writes the logs.
 func (l *Logs) Mirrored() mirror.Local { return localLogs{l} }
@@ -74,7 +77,11 @@ func (f *follower) fetch(ctx context.Context, running bool) {
 // in their bytes but not in their size, so versions stay comparable.
 type localLogs struct{ logs *Logs }
 
-var logKeys = regexp.MustCompile(`^[0-9a-f]{64}/[0-9a-f]{64}$`)
+// shortLogBytes is the size up to which a log is sent whole after each chunk. The peers read the rest of a longer one,
+// which costs each of them a call.
+const shortLogBytes = 8 << 10
+
+var logKeys = lazyregexp.New(`^[0-9a-f]{64}/[0-9a-f]{64}$`)
 
 // open returns the writer of a log. If the log does not exist and `create` is false, open returns cas.ErrNotFound.
 func (l localLogs) open(key string, create bool) (*logWriter, error) {
@@ -116,11 +123,14 @@ func (l localLogs) Open(_ context.Context, key string, from uint64) (io.ReadClos
 	if err != nil {
 		return nil, 0, err
 	}
-	at := int64(min(from, uint64(w.size)))
+	at, size := int64(min(from, uint64(w.size))), int64(-1)
+	if from == 0 && w.size <= shortLogBytes {
+		size = w.size
+	}
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.NewSectionReader(w.file, at, w.size-at), w.file}, -1, nil
+	}{io.NewSectionReader(w.file, at, w.size-at), w.file}, size, nil
 }
 
 func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {

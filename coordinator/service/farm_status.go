@@ -188,10 +188,15 @@ func (s *Server) Accounts(ctx context.Context, in *gavelv1.AccountsRequest) (*ga
 
 // Workers lists registered workers, sorted by id. Each worker's load omits the validator seats that are hidden
 // from the caller.
-func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavelv1.WorkersResponse, error) {
+func (s *Server) Workers(ctx context.Context, in *gavelv1.WorkersRequest) (*gavelv1.WorkersResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if in.GetAllInvitations() {
+		if err := s.catchUpForAdmin(ctx, caller); err != nil {
+			return nil, err
+		}
 	}
 	out := &gavelv1.WorkersResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -219,7 +224,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			out.Workers = append(out.Workers, shown)
 		}
 		showKinds(st, out.Workers)
-		out.Invitations = showInvitations(st, caller, time.Now())
+		out.Invitations = showInvitations(st, caller, in.GetAllInvitations(), time.Now())
 	})
 	return out, nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"gavel/cas/visibility"
 	"gavel/coordinator/images"
 	"gavel/coordinator/storage"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -113,7 +113,7 @@ func trimSHA256(text string) (string, bool) {
 
 // platforms matches the platforms that a config may name. Platforms are shown to other users, so other
 // text is refused.
-var platforms = regexp.MustCompile(`^[a-z0-9]{1,32}/[a-z0-9_]{1,32}$`)
+var platforms = lazyregexp.New(`^[a-z0-9]{1,32}/[a-z0-9_]{1,32}$`)
 
 // checkImage checks that an image has all its blobs in the image store, and that the config lists
 // exactly the image's layers. It returns the image's platform.

@@ -91,6 +91,9 @@ const (
 	// sellerPushBytes replaces pushBytes in a pool with prices. A worker sends no heartbeat until the message has arrived,
 	// and this size takes a second at 1 Mbit/s.
 	sellerPushBytes = 128 << 10
+	// bidderPushBytes replaces it while the seller has an auction. She learns from the same stream that bidding has
+	// closed, and is fined if her reveal comes two seconds later.
+	bidderPushBytes = 4 << 10
 	// lastActions is how many of a worker's actions are remembered. The worker probably has their inputs.
 	lastActions = 16
 

@@ -43,18 +43,26 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 // could expose another account's blob by listing its digest as an output. Stored then lets the requester read the outputs, and copies
 // the blobs that the build's attestation needs to the long-term store (Kept). A crash during the call may leave only some outputs
 // readable. That is harmless, because the requester may read them after the verdict anyway.
+//
+// Stored is a coordinator's check before it signs. The coordinator that took the delivery has usually written
+// everything, so Stored writes only what is missing. It asks no peer about a copy that it has just synced,
+// because a majority must sign.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
-	return b.stored(ctx, of, attempt, func(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has already granted all outputs
-		if err != nil || len(closed) == 0 {
-			return err
-		}
-		return b.accounts.Grant(ctx, account, closed)
-	})
+	return b.stored(cas.OwnCopy(ctx), of, attempt, b.grantMissing, putMissing)
 }
 
-// stored is like Stored, but calls grant to let the requester read the outputs.
-func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant func(context.Context, [32]byte, []cas.Digest) error) error {
+// grantMissing grants an account the blobs that it may not read yet.
+func (b *Blobs) grantMissing(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+	closed, err := b.accounts.Unreadable(ctx, account, ds)
+	if err != nil || len(closed) == 0 {
+		return err
+	}
+	return b.accounts.Grant(ctx, account, closed)
+}
+
+// stored is like Stored. It calls grant to let the requester read the outputs, and put to fill the long-term store.
+func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int,
+	grant func(context.Context, [32]byte, []cas.Digest) error, put func(context.Context, cas.Store, [][]byte) error) error {
 	a := &of.Attempts[attempt]
 	if of.Verdict == 0 || a.State != build.AttemptOpened {
 		return fmt.Errorf("assignment %x has nothing to deliver", a.Lease(of.ID))
@@ -72,7 +80,7 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 		}
 	}
 	kept := make(chan error, 1)
-	go func() { kept <- b.copyToPermanentStore(ctx, of, u.manifest) }()
+	go func() { kept <- b.copyToPermanentStore(ctx, of, u.manifest, put) }()
 	if err = grant(ctx, of.Inputs(), u.blobs); err != nil {
 		err = fmt.Errorf("granting outputs to the requester: %w", err)
 	}
@@ -176,6 +184,9 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	inline := len(in.Manifest) > 0
 	o := &b.Attempts[attempt].Opening
+	// An early delivery has already stored and granted these outputs.
+	early, _ := s.Blobs.early.lookup(id)
+	again := early.ready && early.worker == caller && slices.Equal(early.listings, listingsOf(o))
 	if inline {
 		// Every validator has revealed a result, so that alone gives no right to upload. The farm must have asked this worker for the outputs.
 		asked := s.Blobs.rightsOf(caller).uploads
@@ -184,13 +195,19 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		}) {
 			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
 		}
-		if err := s.Blobs.takeInline(ctx, caller, recipientOf(b, &b.Attempts[attempt]), o, in); err != nil {
-			return nil, err
+		if !again {
+			if err := s.Blobs.takeInline(ctx, caller, recipientOf(b, &b.Attempts[attempt]), o, in); err != nil {
+				return nil, err
+			}
 		}
 	}
 	// Check the outputs before collecting signatures, so that the worker gets a clear error if its upload is incomplete. Grant the
 	// requester access to all outputs, even those that it can already read, because granting again renews an old grant.
-	if err = s.Blobs.stored(ctx, b, attempt, s.Blobs.accounts.Grant); err == nil {
+	grant := s.Blobs.accounts.Grant
+	if again {
+		grant = s.Blobs.grantMissing
+	}
+	if err = s.Blobs.stored(ctx, b, attempt, grant, putAll); err == nil {
 		_, err = s.Blobs.Check(ctx, b, attempt)
 	}
 	if missing := new(missingError); inline && errors.As(err, &missing) {

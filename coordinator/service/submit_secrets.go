@@ -1,9 +1,10 @@
 package service
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // secretWords are the words that make a variable look secret when they appear between underscores in
@@ -17,7 +18,7 @@ var secretWords = []string{
 var keyOwners = []string{"PRIVATE", "ACCESS", "API", "SIGNING", "DEPLOY", "SSH", "GPG", "PGP", "ENCRYPTION", "AUTH", "ACCOUNT", "MASTER"}
 
 // secretValues are the forms of well-known credentials.
-var secretValues = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----|\bgh[pousr]_[A-Za-z0-9]{20,}|\bgithub_pat_[A-Za-z0-9_]{20,}|\bglpat-[A-Za-z0-9_-]{20,}|\bAKIA[0-9A-Z]{16}\b|\bxox[abprs]-[A-Za-z0-9-]{10,}|://[^/\s:@]+:[^/\s@]+@`)
+var secretValues = lazyregexp.New(`-----BEGIN [A-Z ]*PRIVATE KEY-----|\bgh[pousr]_[A-Za-z0-9]{20,}|\bgithub_pat_[A-Za-z0-9_]{20,}|\bglpat-[A-Za-z0-9_-]{20,}|\bAKIA[0-9A-Z]{16}\b|\bxox[abprs]-[A-Za-z0-9-]{10,}|://[^/\s:@]+:[^/\s@]+@`)
 
 // looksSecret returns the reason why a variable looks like a secret, or "". The reason is worded to follow the
 // variable's name in a sentence. The check only catches mistakes. It cannot stop a requester who reveals a secret

@@ -52,7 +52,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			}
 			if in.TakesInputs {
 				begun = newActions(st, last, now)
-				room = pushRoom(st, worker)
+				room = pushRoom(st, worker, now)
 			}
 		})
 		for _, l := range now.Leases {

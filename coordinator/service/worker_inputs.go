@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/visibility"
 	"gavel/raftfsm"
@@ -37,9 +38,12 @@ func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []ass
 }
 
 // pushRoom returns how many bytes of inputs may go with a worker's assignments.
-func pushRoom(st *raftfsm.State, worker build.ID) int64 {
+func pushRoom(st *raftfsm.State, worker build.ID, a *gavelv1.Assignments) int64 {
 	if w, ok := st.Worker(worker); ok && isPrivate(st, w.Pool) {
 		return pushBytes
+	}
+	if len(a.Auctions) > 0 || len(a.Reveals) > 0 {
+		return bidderPushBytes
 	}
 	return sellerPushBytes
 }

@@ -53,15 +53,23 @@ func (r run) tab() string {
 }
 
 // Millis returns the invocation's duration as Bazel measured it, or else the time between the farm's first and last
-// record of it.
-func (r run) Millis() int64 { return cmp.Or(r.TookMillis, r.Last.Sub(r.First).Milliseconds()) }
+// record of it. A run of jobs that still lasts counts until now.
+func (r run) Millis() int64 {
+	if r.Lasts() {
+		return time.Since(r.First).Milliseconds()
+	}
+	return cmp.Or(r.TookMillis, r.Last.Sub(r.First).Milliseconds())
+}
 
 // mayChange reports whether more notes about the invocation may still arrive. Notes about verdicts arrive even after
 // Bazel has ended.
 func (r run) mayChange() bool { return time.Since(r.Last) < buildevents.Silence }
 
-// Count returns the number of the invocation's actions.
-func (r run) Count() int { return r.Cached + r.Built + r.Failed }
+// Step returns the word for one step of the invocation: "action" or "job".
+func (r run) Step() string {
+	_, step := display.Nouns(r.ID)
+	return step
+}
 
 // CachedPercent returns the percentage of the invocation's actions that were cache hits.
 func (r run) CachedPercent() int { return 100 * r.Cached / max(1, r.Count()) }
@@ -109,8 +117,20 @@ func (n runNote) Title() string {
 	return visible(cmp.Or(display.Name(n.Target, "", n.Output), n.Mnemonic, "An action"))
 }
 
-// Outcome returns whether the note's action, target or test passed or failed. A refuted result counts as failed.
+// Tag returns the mnemonic that stands beside an action's name. A job has none.
+func (n runNote) Tag() string {
+	if n.Run.Jobs() {
+		return ""
+	}
+	return n.Mnemonic
+}
+
+// Outcome returns whether the note's action, target or test passed or failed. A refuted result counts as failed. For
+// a job without a result it returns the job's stage.
 func (n runNote) Outcome() display.Outcome {
+	if n.Kind == gavelv1.InvocationNote_KIND_UNSPECIFIED {
+		return display.Outcome(n.Run.Stage(n.InvocationNote))
+	}
 	refuted := func(r *gavelv1.InvocationNote) bool {
 		return r.Target == n.Target && (r.Output == n.Output || n.Kind == gavelv1.InvocationNote_KIND_TARGET)
 	}
@@ -222,8 +242,9 @@ func (w *Window) runOf(v *visit) (*run, error) {
 	}
 	r, err := w.findRun(v, v.PathValue("invocation"))
 	if r == nil && err == nil {
-		err = status.Errorf(codes.NotFound, "account %s has no such invocation here, and neither does its team. Old invocations are deleted to make room. "+
-			"If another account ran Bazel, %s", v.Reader.Name, w.howToLogIn())
+		noun, _ := display.Nouns(v.PathValue("invocation"))
+		err = status.Errorf(codes.NotFound, "account %s has no such %s here, and neither does its team. Old %[2]ss are deleted to make room. "+
+			"If another account started it, %s", v.Reader.Name, noun, w.howToLogIn())
 	}
 	return r, err
 }
@@ -251,6 +272,7 @@ type invocationPage struct {
 	Query, Sort    string        // they arrange the tests, the targets and the actions
 	Tests, Targets []*gavelv1.InvocationNote
 	Listed         listPart[*gavelv1.InvocationNote]
+	Unfinished     []*gavelv1.InvocationNote // the jobs without a result
 }
 
 func (w *Window) bazelPage(v *visit) (*view, error) {
@@ -262,6 +284,7 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	p := &invocationPage{Run: r, Query: v.FormValue("q"), Sort: v.FormValue("sort"), Hint: w.whyUnread(v, r)}
 	p.Catch, p.Waterfall, p.Checks = w.rejectedResultsOf(v, r), newWaterfall(r, timing), checksOf(r, timing)
 	p.Listed = partOf(v, filterAndSort(r.Actions, p.Query, p.Sort), actionRows)
+	p.Unfinished = r.unfinishedJobs(p.Query)
 	p.Tests, p.Targets = filterAndSort(r.Tests, p.Query, p.Sort), filterAndSort(r.otherTargets(), p.Query, p.Sort)
 	console, why := w.console(v, r)
 	p.End, p.NoConsole = lastLines(console), why

@@ -3,19 +3,19 @@ package webui
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"gavel/internal/base/lastlogerrors"
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
 	// otherMessage matches the console lines that begin another message of Bazel, and so end the text of an error.
-	otherMessage = regexp.MustCompile(`^(INFO: |WARNING: |DEBUG: |FAIL(ED)?: |Use --|Loading: |Analyzing: |Target \S+ (failed|up-to-date)|\[[\d,]+ / [\d,]+\]|(//|@)\S+ +[A-Z(]|Executed \d+ out of )`)
+	otherMessage = lazyregexp.New(`^(INFO: |WARNING: |DEBUG: |FAIL(ED)?: |Use --|Loading: |Analyzing: |Target \S+ (failed|up-to-date)|\[[\d,]+ / [\d,]+\]|(//|@)\S+ +[A-Z(]|Executed \d+ out of )`)
 	// actionError matches Bazel's message about a failed action. summaryError matches the summaries that Bazel prints after
 	// other errors.
-	actionError  = regexp.MustCompile(` failed:? \((Exit|Segm|Abort|Kill|Time)|\bfailed: \(`)
-	summaryError = regexp.MustCompile(`^ERROR: (Build did NOT|Build failed|command succeeded, but|Couldn't start the build|Analysis of target \S+ failed; build aborted(: Analysis.*)?$|.* input file\(s\) do not exist)`)
+	actionError  = lazyregexp.New(` failed:? \((Exit|Segm|Abort|Kill|Time)|\bfailed: \(`)
+	summaryError = lazyregexp.New(`^ERROR: (Build did NOT|Build failed|command succeeded, but|Couldn't start the build|Analysis of target \S+ failed; build aborted(: Analysis.*)?$|.* input file\(s\) do not exist)`)
 )
 
 // bazelError is a message of Bazel's console that begins with "ERROR: ".

@@ -1,10 +1,11 @@
 package webui
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // pen is a terminal's current text style: its colour, and whether it is bold.
@@ -23,7 +24,7 @@ type span struct {
 }
 
 // escapes matches the escape sequences of ECMA-48: control sequences, operating system commands, and all others.
-var escapes = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]?|\][^\a\x1b]*\a?|[ -/]*[0-~]?)`)
+var escapes = lazyregexp.New(`\x1b(?:\[[0-?]*[ -/]*[@-~]?|\][^\a\x1b]*\a?|[ -/]*[0-~]?)`)
 
 // paint splits a line into spans by its colour codes, and drops all other escape sequences. Text after a carriage
 // return replaces the line, so a progress bar shows its last state.
@@ -44,6 +45,10 @@ func (p *pen) paint(line string) (spans []span) {
 			}
 			spans = append(spans, span{Text: visible(part), Class: class})
 		}
+	}
+	if !strings.Contains(line, "\x1b") { // most lines need no regular expression
+		write(line)
+		return spans
 	}
 	at := 0
 	for _, m := range escapes.FindAllStringIndex(line, -1) {

@@ -91,7 +91,10 @@ func newBuyer(tb testing.TB) buyer {
 }
 
 func (b buyer) buy(by *audittest.Party, replaces build.ID) build.ID {
-	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Digest: build.ID{1}, Size: 1}}}
+	return b.buyResult(by, replaces, &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Digest: build.ID{1}, Size: 1}}})
+}
+
+func (b buyer) buyResult(by *audittest.Party, replaces build.ID, m *build.Manifest) build.ID {
 	id, err := b.Build(audittest.Script{
 		Action: build.ID{1}, Validators: 2, Priced: true, By: by, Change: func(t *build.Terms) { t.Replaces = replaces },
 		Result: func(bool) audittest.Result { return audittest.Result{Manifest: m} },
@@ -136,10 +139,10 @@ func TestOnlyItsOwnerAndTheAdminSeeAnAccountsProjects(t *testing.T) {
 
 func TestEachTrysPageLeadsToTheOthers(t *testing.T) {
 	b := newBuyer(t)
-	ids := []build.ID{b.buy(nil, build.ID{})}
-	for range 2 {
-		ids = append(ids, b.buy(nil, ids[len(ids)-1]))
-	}
+	timeout := &build.Manifest{Status: build.StatusTimeout}
+	ids := []build.ID{b.buyResult(nil, build.ID{}, timeout)}
+	ids = append(ids, b.buyResult(nil, ids[0], timeout))
+	ids = append(ids, b.buy(nil, ids[1]))
 	foreign := b.buy(b.Requesters[1], ids[2])
 	h := historyOf(t, b.World, 0)
 	h.nameProjects()

@@ -43,14 +43,39 @@ func (e *excerpt) Write(p []byte) (int, error) {
 	if e.Path == "" {
 		_, _ = e.errors.Write(p) // never fails
 	}
+	last := e.Total + bytes.Count(p, []byte("\n"))
 	for line := range bytes.Lines(p) {
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
 		e.rest = append(e.rest, line[:min(len(line), maxLineBytes-len(e.rest))]...)
-		if ended {
+		switch {
+		case !ended:
+		case e.needs(e.Total+1, last):
 			e.endLine()
+		default:
+			e.skipLine()
 		}
 	}
 	return len(p), nil
+}
+
+// needs reports whether a line must be searched or may be shown, if the text goes on at least to the line `last`.
+func (e *excerpt) needs(line, last int) bool {
+	if e.Follows() {
+		return line > last-maxExcerptLines
+	}
+	return e.Query != "" || line >= e.from && e.Next == 0
+}
+
+// skipLine counts a line that is not shown. The line's colours stay in force for later lines.
+func (e *excerpt) skipLine() {
+	e.Total++
+	if bytes.IndexByte(e.rest, '\x1b') >= 0 {
+		e.pen.paint(string(e.rest))
+	}
+	e.rest = e.rest[:0]
+	if e.Follows() { // the shown lines must have no gap
+		e.Lines, e.bytes = e.Lines[:0], 0
+	}
 }
 
 // Cause returns the lines of a finished log that show its error, with their context. It returns nil if the log is short

@@ -62,6 +62,25 @@ func TestExcerptsCoverTheText(t *testing.T) {
 	}
 }
 
+// A build's page once painted every line of a log, and then showed 300 of them.
+func TestAnExcerptPaintsOnlyTheLinesThatItMayShow(t *testing.T) {
+	const lines = 100 * maxExcerptLines
+	text := []byte("\x1b[31m" + strings.Repeat("a line\n", lines))
+	for from, first := range map[int]int{0: lines - maxExcerptLines + 1, 5000: 5000} {
+		var e *excerpt
+		allocations := testing.AllocsPerRun(1, func() {
+			e = &excerpt{Path: "f", from: from}
+			e.Write(text)
+		})
+		if allocations > 10*maxExcerptLines {
+			t.Errorf("from line %d: %.0f allocations for %d lines", from, allocations, lines)
+		}
+		if l := e.Lines[0]; e.Total != lines || len(e.Lines) != maxExcerptLines || l.Number != first || l.Spans[0].Class != inks[1] {
+			t.Errorf("from line %d: it shows %d of %d lines, and the first is %v", from, len(e.Lines), e.Total, l)
+		}
+	}
+}
+
 func rendered(t *testing.T, page, part string, data any) string {
 	t.Helper()
 	var html strings.Builder

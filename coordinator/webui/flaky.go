@@ -3,18 +3,18 @@ package webui
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/bazelruns"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display"
 )
 
 // testRun matches the directory of one run of a test under --runs_per_test. The group is the number of runs.
-var testRun = regexp.MustCompile(`/run_\d+_of_(\d+)/`)
+var testRun = lazyregexp.New(`/run_\d+_of_(\d+)/`)
 
 // flakyTests returns the targets of the tests that both passed and failed with the same inputs.
 //

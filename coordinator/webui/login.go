@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm"
 )
 
@@ -180,7 +180,7 @@ func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string
 
 // bazelLink matches the paths of the links that Bazel prints. After a login, the browser is sent back only to such a
 // path, because a server on any port of the same host can set the cookie that stores the path.
-var bazelLink = regexp.MustCompile(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
+var bazelLink = lazyregexp.New(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
 
 // askedPage returns the page to open after a login, which a command with the flag --web puts into its login link. It
 // returns "" unless the link asks for the list of builds or for the page of a Bazel invocation.

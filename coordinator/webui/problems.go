@@ -3,13 +3,13 @@ package webui
 import (
 	"bytes"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/bazelruns"
 	"gavel/internal/base/lastlogerrors"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
@@ -29,7 +29,7 @@ type problem struct {
 type actionOutput struct{ printed, testXML []byte }
 
 // testPreamble matches the lines that Bazel's wrapper prints before every test.
-var testPreamble = regexp.MustCompile(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
+var testPreamble = lazyregexp.New(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
 
 const testMnemonic = bazelruns.TestMnemonic
 
@@ -126,6 +126,9 @@ func snippet(lines []lastlogerrors.Line) (painted [][]span) {
 
 // bareProblem returns the problem card for a failed invocation whose error messages the user cannot see.
 func bareProblem(r *run) problem {
+	if r.Jobs() {
+		return problem{Headline: "Not every job has a result", Advice: "The output of " + visible(r.JobsCommand()) + " says why."}
+	}
 	if len(r.Targets) > 0 && bazelruns.Bad(r.Targets[0]) {
 		return problem{Headline: visible(r.Targets[0].Target) + " failed to build"}
 	}

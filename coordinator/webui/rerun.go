@@ -10,6 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/rerunreasons"
 	"gavel/internal/bazel/explain"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -73,6 +74,12 @@ func (w *Window) fillWhy(v *visit, p *buildPage) error {
 		}
 	}
 	return err
+}
+
+// Step returns the word for the thing that ran again: "action" or "job".
+func (y *rerunReasons) Step() string {
+	_, step := display.Nouns(y.Invocation)
+	return step
 }
 
 // Again reports whether some action has an earlier run. y may be nil.

@@ -1,10 +1,15 @@
 package webui
 
 import (
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 )
 
 // maxChoices is the most projects or branches that the form of the list of runs offers.
@@ -36,6 +41,30 @@ func (r run) BranchPath() string { return runFilter{Project: r.Project, Branch: 
 
 // CommitPath returns the address of the list with the runs of the same project and commit.
 func (r run) CommitPath() string { return runFilter{Project: r.Project, Commit: r.Commit}.path() }
+
+// Lasts reports whether r is a run of jobs that has not ended.
+func (r run) Lasts() bool { return r.Jobs() && r.Outcome() == display.Running }
+
+// Progress says how far a lasting run is, and which of its jobs run now.
+func (r run) Progress() string {
+	text := fmt.Sprintf("%d of %s done", r.Count(), words.Count(r.Planned, "job"))
+	if len(r.Running) > 0 {
+		text += ". Running: " + visible(strings.Join(r.Running, ", "))
+	}
+	return text
+}
+
+// unfinishedJobs returns the jobs without a result whose names contain text. Those that have a build come first.
+func (r run) unfinishedJobs(text string) []*gavelv1.InvocationNote {
+	notes := filterAndSort(r.Unfinished, text, "")
+	slices.SortStableFunc(notes, func(a, b *gavelv1.InvocationNote) int { return len(b.Build) - len(a.Build) })
+	return notes
+}
+
+// onlyJobs reports whether a list has no invocation of Bazel.
+func onlyJobs(list []run) bool {
+	return !slices.ContainsFunc(list, func(r run) bool { return !r.Jobs() })
+}
 
 // runsPage is the data of the list of runs of gavel run and gavel release.
 type runsPage struct {

@@ -1,8 +1,10 @@
 package webui
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,4 +94,85 @@ func TestARunWithAWarningIsNoPlainPass(t *testing.T) {
 			t.Errorf("%s lacks %s:\n%s", c[0], c[1], page)
 		}
 	}
+}
+
+// The pages showed a broken commit as passed, although only the run's uncommitted edits had repaired it.
+func TestARunWithUncommittedEditsIsMarked(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	const badge = ">uncommitted edits<"
+	h.tellRun(h.requesters[0], "A", "run", "shop", "main", "c0ffee11")
+	if strings.Contains(h.read("/runs", http.StatusOK), badge) {
+		t.Error("the run of a clean checkout is marked")
+	}
+	id := buildevents.JobsPrefix + "E"
+	h.must(h.Farm.TakeNotes(t.Context(), h.requesters[0].ID, &gavelv1.InvocationNotes{Batch: 1, Notes: []*gavelv1.InvocationNote{
+		{Invocation: id, Kind: gavelv1.InvocationNote_KIND_BUILT, Target: "test", Mnemonic: display.JobMnemonic},
+		{Invocation: id, Mnemonic: display.ProjectMnemonic, Output: "shop", Detail: display.UncommittedEdits},
+	}}))
+	for _, path := range []string{"/runs", "/runs", "/bazel/" + id} { // the second list comes from a cache
+		if page := h.read(path, http.StatusOK); !strings.Contains(page, badge) {
+			t.Errorf("%s has no mark:\n%s", path, page)
+		}
+	}
+}
+
+// bazelWords matches Bazel's words in the text that a page shows or speaks.
+var bazelWords = regexp.MustCompile(`(?i)(?:>|label="|placeholder=")[^<>"]*\b(?:invocation|action|target|mnemonic)s?\b`)
+
+func TestARunIsShownWhileItLasts(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	all, owner := h.newestFirst(), h.requesters[0]
+	built := all[slices.IndexFunc(all, func(b settledBuild) bool { return b.Build.Requester == owner.ID && b.Build.Contest == nil })].Build.ID
+	const id = buildevents.JobsPrefix + "L"
+	var count int64
+	tell := func(notes ...*gavelv1.InvocationNote) {
+		for _, n := range notes {
+			count++
+			n.Invocation, n.Sequence = id, count
+		}
+		h.must(h.Farm.TakeNotes(t.Context(), owner.ID, &gavelv1.InvocationNotes{Batch: uint64(count), Notes: notes}))
+	}
+	job := func(kind gavelv1.InvocationNote_Kind, name, detail string, build []byte) *gavelv1.InvocationNote {
+		return &gavelv1.InvocationNote{Kind: kind, Target: name, Mnemonic: display.JobMnemonic, Detail: detail, Build: build}
+	}
+	state := func(s string) *gavelv1.InvocationNote {
+		return &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: s}
+	}
+	shows := func(path string, wants ...string) {
+		t.Helper()
+		page := h.read(path, http.StatusOK)
+		for _, want := range wants {
+			if !regexp.MustCompile(want).MatchString(page) {
+				t.Errorf("%s lacks %s:\n%s", path, want, page)
+			}
+		}
+		if found := bazelWords.FindAllString(page, -1); found != nil {
+			t.Errorf("%s has %q", path, found)
+		}
+	}
+	const page, mark = "/bazel/" + id, ">uncommitted edits<"
+	tell(&gavelv1.InvocationNote{Mnemonic: display.ProjectMnemonic, Output: "shop", Detail: display.UncommittedEdits}, state(buildevents.Running),
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: "c0ffee11"},
+		job(0, "compile", display.JobWaiting, nil), job(0, "<b>test", display.JobWaiting, nil))
+	tell(job(0, "compile", display.JobRunning, built[:]))
+	for _, path := range []string{"/", "/runs?project=shop", page} {
+		shows(path, "shop: gavel run #L", ">running<", mark, "0 of 2 jobs done. Running: compile")
+	}
+	shows(page, fmt.Sprintf(`/build/%x[^>]*>compile</a>.{0,50}>running<`, built), `>&lt;b&gt;test<.{0,50}>waiting<`)
+	shows("/builds?q=compile", "shop: gavel run #L", mark)
+	shows(fmt.Sprintf("/builds?q=%x", built), ">compile</a> <small>shop at c0ffee11, uncommitted edits<")
+	shows(fmt.Sprintf("/build/%x?of=%s", built, id), "<h1>compile ")
+
+	h.logIn(h.requesters[1])
+	h.read(page, http.StatusNotFound)
+	if got := h.read("/", http.StatusOK) + h.read("/runs", http.StatusOK) + h.read("/builds", http.StatusOK); strings.Contains(got, "compile") || strings.Contains(got, "shop") {
+		t.Errorf("a stranger sees the run:\n%s", got)
+	}
+
+	h.logIn(owner)
+	tell(job(gavelv1.InvocationNote_KIND_FAILED, "compile", "the job failed", built[:]), job(gavelv1.InvocationNote_KIND_DIFFERS, "compile", "flaky", built[:]))
+	shows(page, "compile failed", `>&lt;b&gt;test<.{0,50}>waiting<`)
+	tell(job(0, "<b>test", display.JobSkipped, nil), state(buildevents.Failed))
+	shows(page, "compile failed", mark, `>&lt;b&gt;test<.{0,50}>skipped<`, "1 job has no earlier run")
+	shows("/runs", "2 jobs, 1 failed", mark)
 }

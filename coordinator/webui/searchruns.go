@@ -27,6 +27,11 @@ type foundRuns struct {
 	Searched, Count int
 }
 
+// OnlyJobs reports whether the search has found runs of jobs, and no invocation of Bazel.
+func (f *foundRuns) OnlyJobs() bool {
+	return len(f.Rows) > 0 && !slices.ContainsFunc(f.Rows, func(hit foundRun) bool { return !hit.Run.Jobs() })
+}
+
 // foundRun is an invocation with the targets that match.
 type foundRun struct {
 	Run     run
@@ -48,7 +53,7 @@ func (w *Window) searchRuns(v *visit, q *buildindex.Query, skip int) (*foundRuns
 		if hit, found := matchRun(r, q.Text); found {
 			out.Rows = append(out.Rows, hit)
 		}
-		r.Actions, r.Targets, r.Tests, r.Console = nil, nil, nil, nil // a list shows none of them
+		r.Actions, r.Targets, r.Tests, r.Console, r.Unfinished = nil, nil, nil, nil, nil // a list shows none of them
 	}
 	return out, err
 }
@@ -61,7 +66,7 @@ func matchRun(r *bazelruns.Run, text buildindex.Text) (hit foundRun, found bool)
 		(strings.HasPrefix(strings.ToLower(r.Commit), text.Words[0]) || strings.HasPrefix(strings.ToLower(r.ID), text.Words[0]))
 	whole = whole || (r.Command != "" || hit.Run.Jobs()) && text.In(hit.Run.Title()) || r.Branch != "" && text.In(r.Branch)
 	allJobs := whole && hit.Run.Jobs()
-	notes := slices.DeleteFunc(slices.Concat(r.Tests, r.Actions, r.Targets), func(n *gavelv1.InvocationNote) bool {
+	notes := slices.DeleteFunc(slices.Concat(r.Tests, r.Actions, r.Targets, r.Unfinished), func(n *gavelv1.InvocationNote) bool {
 		return !allJobs && !text.In(n.Target+" "+n.Output) && !text.Begins(n.Action)
 	})
 	slices.SortStableFunc(notes, bazelruns.BadFirst) // a target has failed if one of its actions has
@@ -84,7 +89,7 @@ func matchRun(r *bazelruns.Run, text buildindex.Text) (hit foundRun, found bool)
 // PathOf returns the path of the most specific page for a search hit: the page of its action, or else the page of the
 // invocation.
 func (f foundRun) PathOf(n runNote) string {
-	if n.Kind == gavelv1.InvocationNote_KIND_TARGET || n.Kind == gavelv1.InvocationNote_KIND_TEST {
+	if n.Kind == gavelv1.InvocationNote_KIND_TARGET || n.Kind == gavelv1.InvocationNote_KIND_TEST || n.Run.Jobs() && n.Build == nil {
 		return f.Run.Path()
 	}
 	return n.Path()

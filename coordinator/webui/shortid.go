@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,12 +12,13 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 )
 
 // shortID matches a short build id, the prefix that commands accept and pages show.
-var shortID = regexp.MustCompile(`^[0-9a-f]{8,63}$`)
+var shortID = lazyregexp.New(`^[0-9a-f]{8,63}$`)
 
 // movedError is an error that redirects the user to the path that it holds.
 type movedError string

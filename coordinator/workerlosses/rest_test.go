@@ -86,3 +86,48 @@ func TestAtMostAQuarterOfAPoolRests(t *testing.T) {
 		t.Error("the world has no spot pool")
 	}
 }
+
+// A slow seller came back from each rest, won a whole burst of builds, and was fined in all of them.
+func TestAWorkerTakesOneBuildAtATimeAfterARest(t *testing.T) {
+	tried := false
+	replay(t, new(Book), 1<<30, func(st *raftfsm.State, a *raftfsm.Applied) {
+		at := slices.IndexFunc(st.Live(), func(b *build.Build) bool {
+			pool, _ := st.Pool(b.Terms.Pool)
+			return pool.Lane == build.LaneSpot && len(b.Attempts) == 1
+		})
+		if tried || at < 0 {
+			return
+		}
+		tried = true
+		live, now := st.Live()[at], time.UnixMilli(a.WallMillis)
+		busy := live.Attempts[0].Worker
+		idle := st.Workers()[slices.IndexFunc(st.Workers(), func(w *build.Worker) bool { return w.Pool == live.Terms.Pool && !hasUnsettled(st, w.ID) })].ID
+		b := &Book{saved: saved{Recovery: st.Rosters().RecoveryID(st.Cluster())}}
+		for _, worker := range []build.ID{busy, idle} {
+			b.account(st, worker).Rest = &rest{Pool: live.Terms.Pool, Platform: build.PlatformHost, Millis: 1000, UntilWallMillis: a.WallMillis}
+		}
+		if got := b.Rest(st, idle, now); got != nil {
+			t.Errorf("a worker without a build is advised %v", got)
+		}
+		if got := b.Rest(st, busy, now.Add(restForgotten+time.Second)); got != nil {
+			t.Errorf("a day later the worker is advised %v", got)
+		}
+		finished := build.Attempt{Worker: busy, State: build.AttemptOpened}
+		finished.Opening.Summary.Status = build.StatusExited
+		stopped := finished
+		stopped.Opening.Summary.Status = build.StatusTimeout
+		for n := range probationBuilds {
+			b.countFinished(st, &build.Build{Attempts: []build.Attempt{stopped}}, a.WallMillis)
+			if got := b.Rest(st, busy, now); got == nil || got.Millis != 0 {
+				t.Fatalf("after %d builds a worker with a build is advised %v, want a rest without a length", n, got)
+			}
+			b.countFinished(st, &build.Build{Attempts: []build.Attempt{finished, finished}}, a.WallMillis)
+		}
+		if got := b.Rest(st, busy, now); got != nil {
+			t.Errorf("after its probation the worker is advised %v", got)
+		}
+	})
+	if !tried {
+		t.Error("the world has no build in a spot pool")
+	}
+}

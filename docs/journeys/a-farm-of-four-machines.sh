@@ -36,3 +36,18 @@ vanish() {
 	ip link set "to-$1" down
 	cut_power "$1"
 }
+
+# next_address is the address that DHCP gives a machine later. Machines behind the proxy already have it in NO_PROXY.
+next_address=10.77.0.101
+eval "first_$(declare -f coordinator_hosts)"
+coordinator_hosts() { echo "$(first_coordinator_hosts),$next_address"; }
+
+# new_lease MACHINE: it loses its power, and comes back with another address. Its name follows.
+new_lease() {
+	local hosts
+	cut_power "$1"
+	on "$1" sh -ec "ip address flush dev eth0; ip address add $next_address/24 dev eth0; ip route replace default dev eth0"
+	hosts=$(sed "s/^${address[$1]} /$next_address /" "$WORK/hosts")
+	echo "$hosts" >"$WORK/hosts" # in place, because each machine has mounted this file
+	address[$1]=$next_address
+}

@@ -85,12 +85,12 @@ func Check(dir string, given []string) ([]string, error) {
 			return nil, refusal.Malformed("--lock %s: the directory %s has no such file", name, dir)
 		}
 		if info.IsDir() {
-			if in := locksIn(dir, clean); len(in) > 0 {
+			if in := packagelocks.LocksIn(onDisk(dir), clean); len(in) > 0 {
 				out = append(out, in...)
 				continue
 			}
 		}
-		if familyOf(clean) == "" {
+		if packagelocks.FamilyOf(clean) == "" {
 			return nil, refusal.Malformed("--lock %s: gavel cannot read this kind of lock file. The supported kinds are %s", name, Known())
 		}
 		if !slices.Contains(out, clean) {
@@ -98,21 +98,6 @@ func Check(dir string, given []string) ([]string, error) {
 		}
 	}
 	return out, nil
-}
-
-// locksIn returns the lock files in the subdirectory `below` of dir. If several tools of one family have lock files
-// there, such as npm and Yarn, it returns only those of the first tool.
-func locksIn(dir, below string) (out []string) {
-	found := map[string]bool{}
-	for _, t := range tools {
-		if found[t.family] {
-			continue
-		}
-		for _, lock := range t.locksIn(filepath.Join(dir, below)) {
-			out, found[t.family] = append(out, path.Join(below, lock)), true
-		}
-	}
-	return out
 }
 
 func absolute(dir string) string {
@@ -158,7 +143,7 @@ func Toolchain(env []attest.EnvVar) string {
 
 func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain string, o Observer) error {
 	for _, family := range slices.Sorted(maps.Keys(readers)) {
-		mine := slices.DeleteFunc(slices.Clone(locks), func(lock string) bool { return familyOf(lock) != family })
+		mine := slices.DeleteFunc(slices.Clone(locks), func(lock string) bool { return packagelocks.FamilyOf(lock) != family })
 		if len(mine) == 0 {
 			continue
 		}

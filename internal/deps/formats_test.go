@@ -104,6 +104,22 @@ func TestMayCopyAllowsARecodedLockFile(t *testing.T) {
 	}
 }
 
+// comparePins demands that a check against the commit accepts the set of a lock file, and refuses a step without packages.
+func comparePins(t *testing.T, f format, s *Set) {
+	had := map[string]string{}
+	for _, e := range s.entries {
+		had[e.Path] = fmt.Sprintf("%x", e.Digest.Sum())
+	}
+	commit := packagelocks.Commit{Names: []string{f.name}, Content: func(name string) []byte { return map[string][]byte{f.name: []byte(f.text)}[name] }}
+	pins := packagelocks.PinsOf(commit, commit.Names, nil, false)
+	if err := pins.Compare(had); err != nil {
+		t.Errorf("a check would refuse the honest packages: %v", err)
+	}
+	if pins.Compare(nil) == nil {
+		t.Error("a check would accept a step without packages")
+	}
+}
+
 func TestFormats(t *testing.T) {
 	for _, f := range formats(t) {
 		t.Run(f.name, func(t *testing.T) {
@@ -111,6 +127,7 @@ func TestFormats(t *testing.T) {
 			if err != nil || len(s.Packages) != 1 {
 				t.Fatal(s, err)
 			}
+			comparePins(t, f, s)
 			laid, at := laidOut(t, s), ""
 			for p, content := range laid {
 				if content == "the package" {
@@ -235,7 +252,7 @@ func FuzzFormats(f *testing.F) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w, err := readers[familyOf(name)](ended, web, dir, []string{name}, Root)
+		w, err := readers[packagelocks.FamilyOf(name)](ended, web, dir, []string{name}, Root)
 		if err != nil {
 			return
 		}

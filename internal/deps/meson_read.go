@@ -9,10 +9,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
 )
@@ -96,9 +96,9 @@ type wrap struct {
 }
 
 var (
-	section    = regexp.MustCompile(`^\[wrap-([a-z]+)\]`)
-	setting    = regexp.MustCompile(`^([\w-]+)\s*[=:]\s*(.*)$`)
-	subproject = regexp.MustCompile(`(?m)^[^#\n]*\bsubproject\(\s*'([^']+)'`)
+	section    = lazyregexp.New(`^\[wrap-([a-z]+)\]`)
+	setting    = lazyregexp.New(`^([\w-]+)\s*[=:]\s*(.*)$`)
+	subproject = lazyregexp.New(`(?m)^[^#\n]*\bsubproject\(\s*'([^']+)'`)
 )
 
 // parse reads a wrap file as Python's configparser does.

@@ -2,11 +2,11 @@ package display
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/printable"
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
@@ -27,7 +27,7 @@ const (
 
 // serviceCommand matches the start of a log command of GitHub, Azure or TeamCity. A reason must not contain one,
 // because Bazel prints the reason unchanged.
-var serviceCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
+var serviceCommand = lazyregexp.New(`##([A-Za-z]*\[)`)
 
 // GaveUpLine converts a text to one printable line of at most MaxBytes bytes. A longer text loses its middle, because the
 // cause of a wrapped error is at its end. Double quotes become single quotes, so the line is safe to print in quotes.

@@ -20,10 +20,31 @@ const (
 	// ProjectMnemonic is the mnemonic of the note whose Output field names the project of a gavel run. That note has no
 	// kind, so coordinators store it unchanged and do not count it as an action.
 	ProjectMnemonic = "Project"
+	// UncommittedEdits is the detail of that note if the run's files differ from its commit.
+	UncommittedEdits = "uncommitted edits"
+	// UnknownEdits is its detail if git could not compare them.
+	UnknownEdits = "may have uncommitted edits"
 	// testMarker is a file name by which a Bazel test is recognised. Every test declares it as an output, although hardly
 	// any test writes it.
 	testMarker = "test.exited_prematurely"
 )
+
+// These are the stages of a job that has no result. Each is the detail of a note that has JobMnemonic and no kind.
+const (
+	JobWaiting = "waiting"
+	JobRunning = "running"
+	JobSkipped = "skipped"
+	JobBroken  = "error" // it was refused, or its end is unknown
+)
+
+// Nouns returns the words for the invocation with this id and for one of its steps. Bazel and gavel run have different
+// ones.
+func Nouns(invocation string) (run, step string) {
+	if strings.HasPrefix(invocation, JobsPrefix) {
+		return "run", "job"
+	}
+	return "invocation", "action"
+}
 
 // Name returns the display name of an action: its target, or else its main output, with the mnemonic in parentheses.
 // For a job of gavel run, the target is the job's name, and the mnemonic is omitted.
@@ -90,6 +111,9 @@ func (o *Overview) Title() string {
 // It may have control characters.
 func (o *Overview) Origin() string {
 	commit := fmt.Sprintf("%.12s", cmp.Or(o.Commit, o.notedCommit))
+	if o.Commit == "" && commit != "" && o.notedEdits != "" {
+		commit += ", " + o.notedEdits
+	}
 	switch {
 	case commit == "":
 		return o.project
@@ -118,6 +142,7 @@ func (o *Overview) Call(notes []*gavelv1.InvocationNote, build []byte, row int) 
 			o.notedCommit = n.Detail
 		case n.Target == "" && n.Mnemonic == ProjectMnemonic:
 			o.project = cmp.Or(o.project, n.Output)
+			o.notedEdits = n.Detail
 		case !named && n.Target != "" && (row < 0 || n.Row != nil && int(*n.Row) == row):
 			o.title, named = Name(n.Target, n.Mnemonic), true
 		}

@@ -83,6 +83,7 @@ type Overview struct {
 	rows        int    // of a whole shift
 	project     string // by the action's source, or else by a note
 	notedCommit string // of the invocation that asked for the build
+	notedEdits  string // the mark of a run whose files differ from that commit
 	queued      bool
 	cancelled   bool
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
@@ -78,6 +79,13 @@ func SpotRate(rate escrow.Credits) []string {
 
 // WhyRateTooHigh tells the owner of a worker that a spot pool leaves it out. The text follows the worker's name.
 func WhyRateTooHigh(pool string, asked, paid escrow.Credits) string {
-	return fmt.Sprintf("gets no builds from pool %s, because it asks %s credits a core-second and validators earn %s there: lower its --rate, or ask the admin for gavel pool set %[1]s --validator-rate %[2]s",
+	return fmt.Sprintf(rateTooHigh+"%s credits a core-second and validators earn %s there: lower its --rate, or ask the admin for gavel pool set %[1]s --validator-rate %[2]s",
 		pool, asked, paid)
+}
+
+const rateTooHigh = "gets no builds from pool %s, because it asks "
+
+// IsRateTooHigh reports whether `why` is the reason that WhyRateTooHigh gives for a pool.
+func IsRateTooHigh(why, pool string) bool {
+	return strings.HasPrefix(why, fmt.Sprintf(rateTooHigh, pool))
 }

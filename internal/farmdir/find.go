@@ -2,6 +2,7 @@ package farmdir
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 
 	"gavel/api/refusal"
@@ -12,7 +13,7 @@ import (
 const FarmVariable = "GAVEL_FARM"
 
 // Named returns the farm's directory or addresses. It uses the value of the --farm flag, or else $GAVEL_FARM, or else
-// ./farm if a farm is there. It returns "" if none of them names a farm.
+// ./farm if a farm or the worker of gavel up --join is there. It returns "" if none of them names a farm.
 func Named(flag string) string {
 	if flag != "" {
 		return flag
@@ -20,8 +21,11 @@ func Named(flag string) string {
 	if text := strings.TrimSpace(os.Getenv(FarmVariable)); text != "" {
 		return text
 	}
-	if _, err := os.Stat(Dir("farm").File()); err == nil {
-		return "farm"
+	const here = Dir("farm")
+	for _, mark := range []string{here.File(), filepath.Join(here.Node("worker"), "worker.json")} {
+		if _, err := os.Stat(mark); err == nil {
+			return string(here)
+		}
 	}
 	return ""
 }

@@ -115,7 +115,7 @@ func (r *Release) newCall(ctx context.Context, q request) (*http.Request, error)
 		return nil, err
 	}
 	group := "/api/v1"
-	if q.resource == "statefulsets" {
+	if q.resource == "statefulsets" || q.resource == "deployments" {
 		group = "/apis/apps/v1"
 	}
 	url := r.server + group + "/namespaces/" + r.Namespace + "/" + q.resource + "/" + q.name

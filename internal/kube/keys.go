@@ -28,6 +28,12 @@ func (r *Release) keys(ctx context.Context) (*Secret, error) {
 	return r.readSecret(ctx, r.Name+"-keys")
 }
 
+// HasKeys reports whether the Secret has an admin's key, which shows that a farm was founded.
+func (r *Release) HasKeys(ctx context.Context) (bool, error) {
+	s, err := r.keys(ctx)
+	return err == nil && len(s.Data[farmdir.KeyAdmin+keySuffix]) > 0, err
+}
+
 // Admin returns the admin's key as a line of gavel keys export, and the place of the farm at these addresses.
 func (r *Release) Admin(ctx context.Context, addresses []string) (at *logins.Place, line string, err error) {
 	s, err := r.keys(ctx)

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"gavel/api"
 	"gavel/api/client"
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/internal/base/recoveryids"
@@ -22,9 +22,6 @@ import (
 const (
 	// workerEntry is the entry of the Secret that workers mount.
 	workerEntry = "worker"
-	// replacedEntry has the invitation before a renewal, until it is revoked. So after a crash the workers' former
-	// invitation does not stay valid beside the new one.
-	replacedEntry = "replaced-worker"
 
 	// The renewer asks again soon while it waits for the farm, and seldom when all is well.
 	renewerWaitPause = 2 * time.Second
@@ -82,10 +79,25 @@ func (r *renewer) round(ctx context.Context) error {
 		return err
 	}
 	admin, err := client.ConnectAt(ctx, at, key)
+	if errors.Is(err, api.ErrNoCluster) {
+		return r.noteSilence(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
+	info, err := admin.Info(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	if info.Leader == "" { // a client also tries the coordinators' own addresses, where one without a majority answers
+		return r.noteSilence(ctx)
+	}
+	return errors.Join(r.renew(ctx, admin), r.release.noteFarm(ctx, admin, info))
+}
+
+// renew first revokes what earlier rounds have replaced, so a crash leaves no second invitation valid.
+func (r *renewer) renew(ctx context.Context, admin *client.Farm) error {
 	secret, err := r.release.Invitations(ctx)
 	if err != nil {
 		return err
@@ -119,30 +131,26 @@ func logIn(at *logins.Place, key string) error {
 
 // nextEntries makes the invitation that is due, and returns the Secret's entries for it. It returns nil if none is due.
 func (r *renewer) nextEntries(ctx context.Context, admin *client.Farm, secret *Secret) (map[string][]byte, error) {
-	held, err := invitationIn(secret, workerEntry)
+	held, err := invitationIn(secret)
 	if err != nil {
 		return nil, err
 	}
 	if held == nil || held.Cluster != admin.Cluster() {
 		first := r.wanted
 		first.Reuse = new(*r.wanted.Reuse)
-		return r.inviteEntries(ctx, admin, &first, nil)
+		return r.inviteEntries(ctx, admin, &first)
 	}
-	if _, err := admin.Info(ctx); err != nil { // the coordinator catches up with the leader
-		return nil, refusal.Plain(err)
-	}
-	listed, err := admin.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	listed, err := admin.Invitations(ctx)
 	if err != nil {
-		return nil, refusal.Plain(err)
+		return nil, err
 	}
-	id := held.ID()
-	i := slices.IndexFunc(listed.Invitations, func(v *gavelv1.ReusableInvitation) bool { return slices.Equal(v.Id, id[:]) })
+	i := slices.IndexFunc(listed, func(l client.ListedInvitation) bool { return l.Reuse != nil && l.Invitation.ID() == held.ID() })
 	if i < 0 {
-		return nil, fmt.Errorf("the farm does not list the workers' invitation, so it is not renewed. It was revoked or has expired, or the coordinators run an earlier release. "+
+		return nil, fmt.Errorf("the farm does not list the workers' invitation, so it is not renewed. It was revoked, has expired, or is newer than the farm's backup. "+
 			"To get a new one, type: kubectl --namespace %s delete secret %s", r.release.Namespace, secret.Name)
 	}
 	recovered := held.Recovery != admin.Rosters().RecoveryID(admin.Cluster())
-	next := successor(held, listed.Invitations[i], &r.wanted, time.Now(), recovered)
+	next := successor(held, &listed[i], &r.wanted, time.Now(), recovered)
 	if next == nil && held.Pool != r.wanted.Pool && r.wanted.Pool != "" {
 		return nil, fmt.Errorf("the workers' invitation is for pool %s, and not for %s. To move them, type: kubectl --namespace %s delete secret %s",
 			held.Pool, r.wanted.Pool, r.release.Namespace, secret.Name)
@@ -150,30 +158,26 @@ func (r *renewer) nextEntries(ctx context.Context, admin *client.Farm, secret *S
 	if next == nil {
 		return nil, nil
 	}
-	return r.inviteEntries(ctx, admin, next, secret.Data[workerEntry])
+	return r.inviteEntries(ctx, admin, next)
 }
 
 // successor returns the order for the invitation that replaces a valid one, or nil if that one is still good. The terms
 // stay, because the admin may have made the invitation by hand. Only the number of workers can grow.
 //
 // An invitation is replaced after a third of its life, so the farm may be down for the other two.
-func successor(held *invitation.Invitation, terms *gavelv1.ReusableInvitation, wanted *client.Invite, now time.Time, recovered bool) *client.Invite {
+func successor(held *invitation.Invitation, terms *client.ListedInvitation, wanted *client.Invite, now time.Time, recovered bool) *client.Invite {
 	left := time.UnixMilli(held.ExpiresWallMillis).Sub(now)
-	if left > wanted.Life/3*2 && int(terms.AtOnce) >= wanted.Reuse.AtOnce && !recovered {
+	if left > wanted.Life/3*2 && terms.Reuse.AtOnce >= wanted.Reuse.AtOnce && !recovered {
 		return nil
 	}
+	reuse := *terms.Reuse
+	reuse.AtOnce = max(reuse.AtOnce, wanted.Reuse.AtOnce)
 	return &client.Invite{
-		Role: escrow.Worker, Operator: held.Operator, Pool: held.Pool, Stake: new(held.Stake), Sponsor: terms.Sponsor, Life: wanted.Life,
-		Reuse: &client.Reuse{
-			AtOnce:      max(int(terms.AtOnce), wanted.Reuse.AtOnce),
-			Wait:        time.Duration(terms.WaitMillis) * time.Millisecond,
-			ForgetAfter: time.Duration(terms.ForgetMillis) * time.Millisecond,
-			Payee:       terms.Payee,
-		},
+		Role: escrow.Worker, Operator: held.Operator, Pool: held.Pool, Stake: new(held.Stake), Sponsor: terms.Sponsor, Life: wanted.Life, Reuse: &reuse,
 	}
 }
 
-func (r *renewer) inviteEntries(ctx context.Context, admin *client.Farm, order *client.Invite, replaced []byte) (map[string][]byte, error) {
+func (r *renewer) inviteEntries(ctx context.Context, admin *client.Farm, order *client.Invite) (map[string][]byte, error) {
 	if r.unwritten == nil || r.unwritten.Cluster != admin.Cluster() {
 		made, err := admin.Invite(ctx, order)
 		if err != nil {
@@ -181,31 +185,18 @@ func (r *renewer) inviteEntries(ctx context.Context, admin *client.Farm, order *
 		}
 		r.unwritten = made
 	}
-	return map[string][]byte{workerEntry: []byte(r.unwritten.Command() + "\n"), replacedEntry: replaced}, nil
+	return map[string][]byte{workerEntry: []byte(r.unwritten.Command() + "\n")}, nil
 }
 
-func (r *renewer) revokeReplaced(ctx context.Context, admin *client.Farm, secret *Secret) error {
-	replaced, err := invitationIn(secret, replacedEntry)
-	if replaced == nil {
-		return err
-	}
-	if replaced.Cluster == admin.Cluster() {
-		if err := admin.RevokeInvitation(ctx, replaced); err != nil {
-			return errors.Join(errors.New("the replaced invitation is not revoked yet"), refusal.Plain(err))
-		}
-	}
-	return r.release.Change(ctx, secret, map[string][]byte{replacedEntry: nil})
-}
-
-// invitationIn returns nil if the Secret has no such entry.
-func invitationIn(secret *Secret, entry string) (*invitation.Invitation, error) {
-	text := string(secret.Data[entry])
+// invitationIn returns nil if the Secret has no invitation.
+func invitationIn(secret *Secret) (*invitation.Invitation, error) {
+	text := string(secret.Data[workerEntry])
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
 	v, err := invitation.Parse(invitation.StripCommand(text), escrow.Worker)
 	if err != nil {
-		return nil, fmt.Errorf("%s in the Secret %s: %w", entry, secret.Name, err)
+		return nil, fmt.Errorf("%s in the Secret %s: %w", workerEntry, secret.Name, err)
 	}
 	return v, nil
 }

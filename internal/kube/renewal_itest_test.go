@@ -4,7 +4,9 @@ package kube_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,54 +16,161 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/coordinator"
+	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/kube"
 	"gavel/internal/kube/kubetest"
 	"gavel/internal/testkit/longtest"
+	"gavel/internal/testkit/ports"
 	"gavel/raftfsm/escrow"
 )
 
-func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+// release is a farm with prices, whose keys are in the Secret of a fake Kubernetes.
+type release struct {
+	*testing.T
+	ctx     context.Context
+	api     *kubetest.Server
+	dir     farmdir.Dir
+	address string
+	admin   *client.Farm
+	wanted  client.Invite
+}
+
+func startRelease(t *testing.T) *release {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
+	r := &release{T: t, api: kubetest.Start(t), dir: farmdir.Dir(t.TempDir())}
+	r.wanted = client.Invite{Role: escrow.Worker, Operator: "cluster", Life: 90 * time.Hour, Reuse: &client.Reuse{AtOnce: 6}}
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	machine := newfarm.Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0"}
+	t.Cleanup(running.Wait)
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
+	t.Cleanup(cancel)
+	r.ctx = ctx
+	machine := newfarm.Machine{Dir: r.dir, Name: "first", Listen: "127.0.0.1:0"}
 	_, err := machine.Found(ctx, false)
-	check(err)
+	r.check(err)
 	config, err := coordinator.LoadConfig(machine.ConfigFile())
-	check(err)
+	r.check(err)
+	r.address = config.Addresses().API
 	running.Go(func() {
 		if err := coordinator.Run(ctx, config, coordinator.Surroundings{}); err != nil {
 			t.Error(err)
 		}
 	})
-	admin, err := client.ConnectAdmin(ctx, string(machine.Dir), "")
-	check(err)
-	defer admin.Close()
-
-	api := kubetest.Start(t)
-	check(api.Release.SaveKeys(ctx, machine.Dir))
-	wanted := client.Invite{Role: escrow.Worker, Operator: "cluster", Life: 90 * time.Hour, Reuse: &client.Reuse{AtOnce: 6}}
-	round := kube.RenewalRound(api.Release, config.Addresses().API, wanted, t.Logf)
-	held := func() *invitation.Invitation {
-		t.Helper()
-		secret, err := api.Release.Invitations(ctx)
-		check(err)
-		v, err := invitation.Parse(invitation.StripCommand(string(secret.Data[kube.WorkerEntry])), escrow.Worker)
-		check(err)
-		return v
+	r.admin, err = client.ConnectAdmin(ctx, string(r.dir), "")
+	r.check(err)
+	t.Cleanup(func() { r.admin.Close() })
+	for {
+		info, err := r.admin.Info(ctx)
+		r.check(err)
+		if info.Ready {
+			break
+		}
+		retry.Pause(ctx, 50*time.Millisecond)
 	}
+	r.check(r.api.Release.SaveKeys(ctx, r.dir))
+	return r
+}
+
+func (r *release) check(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// newPod returns the round of a new pod, which remembers nothing.
+func (r *release) newPod() func(context.Context) error {
+	return kube.RenewalRound(r.api.Release, r.address, r.wanted, r.Logf)
+}
+
+func (r *release) held() *invitation.Invitation {
+	r.Helper()
+	v, err := invitation.Parse(invitation.StripCommand(string(r.api.Secret("gavel-invitations")[kube.WorkerEntry])), escrow.Worker)
+	r.check(err)
+	return v
+}
+
+func (r *release) hold(v *invitation.Invitation) {
+	r.Helper()
+	secret, err := r.api.Release.Invitations(r.ctx)
+	r.check(err)
+	r.check(r.api.Release.Change(r.ctx, secret, map[string][]byte{kube.WorkerEntry: []byte(v.Command())}))
+}
+
+func (r *release) invite(operator string) *invitation.Invitation {
+	r.Helper()
+	v, err := r.admin.Invite(r.ctx, &client.Invite{Role: escrow.Worker, Operator: operator, Life: 90 * time.Hour, Reuse: &client.Reuse{AtOnce: 6}})
+	r.check(err)
+	return v
+}
+
+// wantValid wants that exactly these invitations admit somebody.
+func (r *release) wantValid(when string, want ...*invitation.Invitation) {
+	r.Helper()
+	listed, err := r.admin.Invitations(r.ctx)
+	r.check(err)
+	for _, v := range want {
+		if !slices.ContainsFunc(listed, func(l client.ListedInvitation) bool { return l.Invitation.ID() == v.ID() }) {
+			r.Errorf("%s, an invitation of %s is revoked", when, v.Operator)
+		}
+	}
+	if len(listed) != len(want) {
+		r.Errorf("%s, %d invitations admit workers, want %d", when, len(listed), len(want))
+	}
+}
+
+// After the Secret was deleted, as the manual advised, its invitation admitted workers for 90 days.
+func TestEachReplacedInvitationIsRevoked(t *testing.T) {
+	r := startRelease(t)
+	r.invite("cluster") // the chart of 0.8 has replaced it, and left no record
+	present, others := r.invite("cluster"), r.invite("acme")
+	r.hold(present)
+	r.check(r.newPod()(r.ctx))
+	r.wantValid("after an upgrade", present, others)
+
+	outside := r.invite("cluster")
+	for range 2 {
+		r.api.Delete("secrets/gavel-invitations")
+		r.check(r.newPod()(r.ctx))
+		r.wantValid("after the Secret was deleted", r.held(), others, outside)
+	}
+
+	r.hold(others)
+	r.check(r.newPod()(r.ctx))
+	r.wantValid("with the admin's own invitation in the Secret", others, outside)
+	r.api.Delete("secrets/gavel-invitations")
+	r.check(r.newPod()(r.ctx))
+	r.wantValid("after that Secret was deleted", r.held(), outside)
+}
+
+func TestNotesFollowTheFarm(t *testing.T) {
+	r := startRelease(t)
+	r.api.Put("deployments/gavel-worker", `{"status": {"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "violates PodSecurity"}]}}`)
+	r.check(r.newPod()(r.ctx))
+	notes := r.api.Annotations("secrets/gavel-keys")
+	if lacks := notes["gavel/lacks"]; notes["gavel/prices"] != "true" || !strings.Contains(lacks, "violates PodSecurity") || !strings.Contains(lacks, "pool default cannot build") {
+		t.Errorf("a farm with prices and without workers has the notes %q", notes)
+	}
+
+	r.api.Put("statefulsets/gavel-coordinator", `{"spec": {"replicas": 1}}`)
+	r.api.Put("pods/gavel-coordinator-0", `{"metadata": {"annotations": {"gavel/volume": "empty"}}}`)
+	err := kube.RenewalRound(r.api.Release, ports.Apart(t, 1)[0], r.wanted, t.Logf)(r.ctx)
+	if notes = r.api.Annotations("secrets/gavel-keys"); !errors.Is(err, kube.ErrLost) || notes["gavel/lost"] != "true" {
+		t.Errorf("a lost farm has the notes %q, and the round says: %v", notes, err)
+	}
+	r.check(r.newPod()(r.ctx))
+	if notes = r.api.Annotations("secrets/gavel-keys"); notes["gavel/lost"] != "" {
+		t.Errorf("a farm that answers again has the notes %q", notes)
+	}
+}
+
+func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
+	r := startRelease(t)
+	ctx, api, admin, wanted := r.ctx, r.api, r.admin, r.wanted
+	check, held, round := r.check, r.held, r.newPod()
 	listed := func(f *client.Farm) []*gavelv1.ReusableInvitation {
 		t.Helper()
 		answer, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -75,9 +184,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 		Reuse: &client.Reuse{AtOnce: 20, Wait: time.Minute, Payee: newfarm.RequesterName},
 	})
 	check(err)
-	secret, err := api.Release.Invitations(ctx)
-	check(err)
-	check(api.Release.Change(ctx, secret, map[string][]byte{kube.WorkerEntry: []byte(handmade.Command())}))
+	r.hold(handmade)
 	check(round(ctx))
 	renewed, valid := held(), listed(admin)
 	if renewed.ID() == handmade.ID() || renewed.Operator != "acme" || renewed.Stake != handmade.Stake || renewed.Sponsor != handmade.Sponsor {
@@ -107,7 +214,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	if valid := listed(admin); len(valid) != 1 || valid[0].AtOnce != 30 || held().Operator != "cluster" {
 		t.Errorf("without the Secret the farm lists %v", valid)
 	}
-	requester, err := client.ConnectKey(ctx, string(machine.Dir), "")
+	requester, err := client.ConnectKey(ctx, string(r.dir), "")
 	check(err)
 	defer requester.Close()
 	if shown := listed(requester); len(shown) > 0 {

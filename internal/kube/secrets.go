@@ -13,7 +13,8 @@ type Secret struct {
 	// Data has the entries. It is empty if the Secret does not exist.
 	Data map[string][]byte
 
-	version string // empty if the Secret does not exist
+	version     string // empty if the Secret does not exist
+	annotations map[string]string
 }
 
 type secretObject struct {
@@ -33,7 +34,7 @@ func (r *Release) readSecret(ctx context.Context, name string) (*Secret, error) 
 	if err := r.do(ctx, request{method: http.MethodGet, resource: "secrets", name: name}, &got); err != nil && !errors.Is(err, errNotFound) {
 		return nil, err
 	}
-	return &Secret{Name: name, Data: got.Data, version: got.Metadata.ResourceVersion}, nil
+	return &Secret{Name: name, Data: got.Data, version: got.Metadata.ResourceVersion, annotations: got.Metadata.Annotations}, nil
 }
 
 // Change sets some entries of a Secret, and deletes those whose value is nil. It creates the Secret if necessary. It

@@ -56,7 +56,7 @@ func TestMechanismsCoverTheFamily(t *testing.T) {
 			t.Errorf("%s: solvable is %v, but solving gives %v", m.Name, m.Solvable, err)
 		}
 	}
-	for _, name := range strings.Fields(`lottery-all-pay lottery-winner-pays score vickrey second-price vcg candle
+	for name := range strings.FieldsSeq(`lottery-all-pay lottery-winner-pays score vickrey second-price vcg candle
 		second-price-burn second-price-smooth proportional-all-pay proportional-winner-pays winner-take-all tullock
 		all-pay-auction first-price gsp-slots uniform uniform-last gsp first`) {
 		if _, ok := names[name]; !ok {

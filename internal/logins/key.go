@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"gavel/api"
 	"gavel/api/seal"
 	"gavel/internal/base/hostos"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/verify/keys"
@@ -41,11 +41,11 @@ type Signer struct{ *keys.Signer }
 func (s Signer) PublicPKIX() []byte { return s.Public }
 
 // maybeSecret matches text that looks more like part of a private key than like a file name.
-var maybeSecret = regexp.MustCompile(`^[^/]*[A-Za-z0-9+_=-]{24}[^/]*$|-----BEGIN|\n`)
+var maybeSecret = lazyregexp.New(`^[^/]*[A-Za-z0-9+_=-]{24}[^/]*$|-----BEGIN|\n`)
 
 // maybeBody matches text that may be the base64 body of a key file. Such text can contain slashes, so it can resemble a
 // path.
-var maybeBody = regexp.MustCompile(`^["']?[A-Za-z0-9+/ ]{40,}={0,2}["']?$`)
+var maybeBody = lazyregexp.New(`^["']?[A-Za-z0-9+/ ]{40,}={0,2}["']?$`)
 
 // looksLikeSecret reports whether text, which is not the name of an existing file, may be part of a private key.
 func looksLikeSecret(text string) bool {

@@ -11,10 +11,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"gavel/api/seal"
+	"gavel/internal/base/lazyregexp"
 	"gavel/verify/keys"
 )
 
@@ -39,7 +39,7 @@ const (
 var ErrLine = errors.New("the key is not intact: some of its characters are missing or wrong. It is not shown here, because it is secret. Copy the whole line from `gavel keys export` again")
 
 // lines matches exported key lines in a text, including truncated ones.
-var lines = regexp.MustCompile(`(?i)` + linePrefix + `[A-Za-z0-9_=-]*`)
+var lines = lazyregexp.New(`(?i)` + linePrefix + `[A-Za-z0-9_=-]*`)
 
 // Hide redacts all exported key lines in text, so that the text is safe to show.
 func Hide(text string) string { return lines.ReplaceAllLiteralString(text, linePrefix+"…") }

@@ -31,6 +31,13 @@ func loginPath() (string, error) {
 	return filepath.Join(dir, "gavel", "login.json"), nil
 }
 
+// KeyPath returns the place for the key of an account that gavel login opens. It lies beside the saved login. name must be
+// a valid name of an account.
+func KeyPath(cluster [32]byte, name string) (string, error) {
+	path, err := loginPath()
+	return filepath.Join(filepath.Dir(path), "keys", fmt.Sprintf("%s-%x", name, cluster[:8]), "key"), err
+}
+
 // ReadLogin returns the login that gavel login saved, or nil if there is none.
 func ReadLogin() (*Login, error) {
 	path, err := loginPath()

@@ -57,3 +57,20 @@ func TestTheDirectoryOfAWorkersMachineNamesItsWorker(t *testing.T) {
 		t.Errorf("%+v, %v", p, err)
 	}
 }
+
+// A seller had to give --farm to every command, because her ./farm has no farm.json.
+func TestASellersDirectoryIsFoundButNotTrusted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("GAVEL_FARM", "")
+	dir := filepath.Join("farm", "worker")
+	config := `{"cluster": "` + strings.Repeat("ab", 32) + `", "dir": ".", "key_file": "key", "endpoints": ["farm.example:7300"]}`
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "worker.json"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if p, err := Locate(""); err != nil || p.WorkerKey != filepath.Join(dir, "key") || p.Chosen() {
+		t.Errorf("the place is %+v, %v", p, err)
+	}
+}

@@ -3,7 +3,8 @@ package ociimage
 import (
 	"errors"
 	"fmt"
-	"regexp"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // ErrName is wrapped if a text cannot be the name of an image.
@@ -13,9 +14,9 @@ var ErrName = errors.New("not an image name")
 const MaxNameBytes = 120
 
 // digests matches the beginning of a digest, with which no name may begin.
-var digests = regexp.MustCompile(`^sha[0-9]+:`)
+var digests = lazyregexp.New(`^sha[0-9]+:`)
 
-var names = regexp.MustCompile(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
+var names = lazyregexp.New(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
 
 // CheckName returns an error if a text cannot be the name of an image.
 func CheckName(n string) error {

@@ -3,11 +3,12 @@ package ociimage
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Scheme is the optional prefix of an image reference.
@@ -18,10 +19,10 @@ const maxReferenceBytes = 255 + 1 + 128
 
 // The grammar is Docker's. No part of a path can be "..", so a repository stays below the prefix that it begins with.
 var (
-	hosts   = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*|\[[0-9a-f:]+\])(:[0-9]{1,5})?$`)
-	paths   = regexp.MustCompile(`^[a-z0-9]+(([._/]|__|-+)[a-z0-9]+)*$`)
-	tags    = regexp.MustCompile(`^\w[\w.-]{0,127}$`)
-	sha256s = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+	hosts   = lazyregexp.New(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*|\[[0-9a-f:]+\])(:[0-9]{1,5})?$`)
+	paths   = lazyregexp.New(`^[a-z0-9]+(([._/]|__|-+)[a-z0-9]+)*$`)
+	tags    = lazyregexp.New(`^\w[\w.-]{0,127}$`)
+	sha256s = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
 )
 
 // hubHosts are the names of Docker Hub, the usual one first.
@@ -91,10 +92,8 @@ func isHost(first string) bool { return strings.ContainsAny(first, ".:") || firs
 
 func usualHost(host string) string {
 	host = strings.ToLower(host)
-	for _, hub := range hubHosts {
-		if host == hub {
-			return hubHosts[0]
-		}
+	if slices.Contains(hubHosts, host) {
+		return hubHosts[0]
 	}
 	return host
 }

@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"path"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -19,7 +19,7 @@ type Accepted map[summed]bool
 type summed struct{ path, sum string }
 
 // sumLine matches a line of sha256sum and similar programs. A backslash at its start says that the name has escapes.
-var sumLine = regexp.MustCompile(`^(\\?)([0-9a-fA-F]{32,128}) [ *]?(.+)$`)
+var sumLine = lazyregexp.New(`^(\\?)([0-9a-fA-F]{32,128}) [ *]?(.+)$`)
 
 var (
 	nameEscapes   = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)

@@ -10,11 +10,11 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/machinefault"
 	"gavel/verify/gitsource"
 )
@@ -54,7 +54,7 @@ type commit struct {
 	err          error // the first failure of Read
 }
 
-var commitID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
+var commitID = lazyregexp.New(`^[0-9a-f]{7,64}$`)
 
 // output runs git, and puts its message into the error.
 func output(git *exec.Cmd) (string, error) {

@@ -10,10 +10,10 @@ import (
 	"io"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 	"gavel/internal/published/compare"
 )
@@ -28,11 +28,11 @@ type Skipped struct {
 }
 
 var (
-	checksumName = regexp.MustCompile(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5))$`)
+	checksumName = lazyregexp.New(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5))$`)
 	// signatureSuffix matches what the name of a signature or an attestation adds to the name of its file.
-	signatureSuffix = regexp.MustCompile(`(?i)\.(asc|sig|sign|minisig|pem|cert|sigstore|sigstore\.json|publish\.attestation)$`)
+	signatureSuffix = lazyregexp.New(`(?i)\.(asc|sig|sign|minisig|pem|cert|sigstore|sigstore\.json|publish\.attestation)$`)
 	// taggedSum matches a line of BSD's checksum programs.
-	taggedSum = regexp.MustCompile(`^[A-Za-z0-9-]+ ?\((.+)\) ?= ([0-9a-fA-F]+)$`)
+	taggedSum = lazyregexp.New(`^[A-Za-z0-9-]+ ?\((.+)\) ?= ([0-9a-fA-F]+)$`)
 )
 
 // hashes are the algorithms of checksums, by the length of a digest in hex.

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/gitcheckout"
 	"gavel/verify/gitsource"
 )
@@ -29,7 +30,7 @@ func (r *repository) export(ctx context.Context, paths []string, use func(path s
 	if err != nil {
 		return err
 	}
-	temp, err := os.MkdirTemp("", "gavel-export-")
+	temp, err := atomicdir.Scratch("gavel-export")
 	if err != nil {
 		return err
 	}

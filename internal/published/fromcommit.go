@@ -9,11 +9,11 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/archive"
 	"gavel/internal/published/ecosystem"
 )
@@ -112,7 +112,7 @@ func compareMode(m *archive.Member, e *entry, anyMode bool) *remainder {
 }
 
 // lfsPointer matches a pointer of Git LFS, which is smaller than 1,024 bytes.
-var lfsPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize \d+\n\z`)
+var lfsPointer = lazyregexp.New(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize \d+\n\z`)
 
 // compareLFS judges a file of the archive whose bytes differ from the commit's blob. The file still matches if that
 // blob is a Git LFS pointer, and names the file's digest. It returns nil for a match.
@@ -194,7 +194,7 @@ func (c *commit) matchExports(l *listing, left map[string]*remainder) error {
 }
 
 // byClone matches the placeholders of export-subst whose values depend on the clone.
-var byClone = regexp.MustCompile(`\$Format:[^$]*%[-+ ]?([dDhtp]|\(describe|\(decorate)[^$]*\$`)
+var byClone = lazyregexp.New(`\$Format:[^$]*%[-+ ]?([dDhtp]|\(describe|\(decorate)[^$]*\$`)
 
 // differsOnlyInRefs reports whether two versions of a file differ only in lines that git fills in differently in each
 // clone.

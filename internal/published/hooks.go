@@ -2,10 +2,10 @@ package published
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/published/gomodule"
 )
@@ -17,7 +17,7 @@ import (
 type hookRule struct {
 	kinds []string // of the archives that it packs
 	// file matches the code's path below the package's directory, and text its content. A nil text matches any content.
-	file, text *regexp.Regexp
+	file, text *lazyregexp.Regexp
 	// byTool is true if the packing tool runs the code, so that it has run in each job that has made the package.
 	byTool bool
 }
@@ -29,16 +29,16 @@ var (
 
 // hookRules has the scripts first, because no job of gavel's guess runs them.
 var hookRules = []hookRule{
-	{kinds: plainKinds, file: regexp.MustCompile(`(?i)^((scripts?|tools?|utils?|bin|build-aux|maint|ci)/)?` +
-		`(((make|mk|do|create|build|prepare)[-_]?(release|dist|tarball|tgz)|release)([-_](tarball|archive|dist))?)(\.(sh|bash|py|pl|rb))?$`), text: regexp.MustCompile(`\A#!|\bgit archive\b|\bdist\b`)},
-	{kinds: plainKinds, file: regexp.MustCompile(`(^|/)meson\.build$`), text: regexp.MustCompile(`\badd_dist_script\(`)},
-	{kinds: plainKinds, file: regexp.MustCompile(`(^|/)Makefile\.am$`), text: regexp.MustCompile(`(?m)^([\w-]+ +)*dist-hook\b`), byTool: true},
-	{kinds: []string{"npm package"}, file: regexp.MustCompile(`^package\.json$`), text: regexp.MustCompile(`"(prepublish|prepublishOnly)"\s*:\s*"`)},
-	{kinds: []string{"npm package"}, file: regexp.MustCompile(`^package\.json$`), text: regexp.MustCompile(`"(prepack|prepare)"\s*:\s*"`), byTool: true},
-	{kinds: pythonKinds, file: regexp.MustCompile(`^setup\.py$`), text: regexp.MustCompile(`cmdclass|use_scm_version`), byTool: true},
-	{kinds: pythonKinds, file: regexp.MustCompile(`^(hatch|pdm)_build\.py$`), byTool: true},
-	{kinds: pythonKinds, file: regexp.MustCompile(`^(pyproject|hatch)\.toml$`), byTool: true,
-		text: regexp.MustCompile(`(?m)^\[(tool\.hatch\.)?build\.[\w.]*hooks\b|^\[tool\.(setuptools\.cmdclass|setuptools_scm|poetry\.build|poetry-dynamic-versioning|versioningit)\b`)},
+	{kinds: plainKinds, file: lazyregexp.New(`(?i)^((scripts?|tools?|utils?|bin|build-aux|maint|ci)/)?` +
+		`(((make|mk|do|create|build|prepare)[-_]?(release|dist|tarball|tgz)|release)([-_](tarball|archive|dist))?)(\.(sh|bash|py|pl|rb))?$`), text: lazyregexp.New(`\A#!|\bgit archive\b|\bdist\b`)},
+	{kinds: plainKinds, file: lazyregexp.New(`(^|/)meson\.build$`), text: lazyregexp.New(`\badd_dist_script\(`)},
+	{kinds: plainKinds, file: lazyregexp.New(`(^|/)Makefile\.am$`), text: lazyregexp.New(`(?m)^([\w-]+ +)*dist-hook\b`), byTool: true},
+	{kinds: []string{"npm package"}, file: lazyregexp.New(`^package\.json$`), text: lazyregexp.New(`"(prepublish|prepublishOnly)"\s*:\s*"`)},
+	{kinds: []string{"npm package"}, file: lazyregexp.New(`^package\.json$`), text: lazyregexp.New(`"(prepack|prepare)"\s*:\s*"`), byTool: true},
+	{kinds: pythonKinds, file: lazyregexp.New(`^setup\.py$`), text: lazyregexp.New(`cmdclass|use_scm_version`), byTool: true},
+	{kinds: pythonKinds, file: lazyregexp.New(`^(hatch|pdm)_build\.py$`), byTool: true},
+	{kinds: pythonKinds, file: lazyregexp.New(`^(pyproject|hatch)\.toml$`), byTool: true,
+		text: lazyregexp.New(`(?m)^\[(tool\.hatch\.)?build\.[\w.]*hooks\b|^\[tool\.(setuptools\.cmdclass|setuptools_scm|poetry\.build|poetry-dynamic-versioning|versioningit)\b`)},
 }
 
 // unrunHook returns the path of a file of the commit that has code for packing the account's file, if that code has not run. It
@@ -81,7 +81,7 @@ func (l *Ledger) hasJobWithOutputs() bool {
 }
 
 // matches reports whether a file's content matches a pattern, which may be nil.
-func (c *commit) matches(p string, pattern *regexp.Regexp) bool {
+func (c *commit) matches(p string, pattern *lazyregexp.Regexp) bool {
 	text, ok := c.Read(p)
 	return ok && (pattern == nil || pattern.Match(text))
 }

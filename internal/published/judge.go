@@ -6,13 +6,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display/words"
 	"gavel/internal/published/archive"
 	"gavel/internal/published/ecosystem"
@@ -143,7 +143,7 @@ func (j judgement) convicts() bool {
 
 // rewrittenByDist matches the committed files that the command `make dist` usually rewrites. These are the translations
 // (.po and .pot), which gettext merges, and ChangeLog, which a hook often generates.
-var rewrittenByDist = regexp.MustCompile(`(\.pot?|^ChangeLog)$`)
+var rewrittenByDist = lazyregexp.New(`(\.pot?|^ChangeLog)$`)
 
 // member returns the report on the unexplained member p.
 func (j judgement) member(p string) *Member {
@@ -344,6 +344,7 @@ func (l *Ledger) describe(a *Account, f *File) {
 		return
 	}
 	f.Top, f.Root, f.Notes = listed.top, listed.layout.Root, slices.Clone(listed.layout.Notes)
+	f.OtherCommit = listed.layout.OtherCommit
 	f.LeftOut, f.leftOutBeside = l.commit.leftOut(listed)
 	writable := 0
 	for _, m := range listed.archive.Members {

@@ -145,3 +145,23 @@ func TestAGoModulesZipIsComparedWithItsCommit(t *testing.T) {
 		expect(t, check(t, clone, written(t, name, zipOf(under(module, top))), ""), want)
 	}
 }
+
+// The other commit stood far down in the report, and was missing if the tag had no such crate or the crate had moved.
+func TestACrateFromAnotherCommitNamesItFirst(t *testing.T) {
+	other := strings.Repeat("ab", 20)
+	items := []item{file("Cargo.toml", "[package]\nname = 'tool'\nversion = '1.0.0'\n"), file("src/lib.rs", "")}
+	clone := cloneOf(t, items...)
+	report := func(clone, id, path string) *Report {
+		info := file(".cargo_vcs_info.json", `{"git": {"sha1": "`+id+`"}, "path_in_vcs": "`+path+`"}`)
+		return check(t, clone, written(t, "tool-1.0.0.crate", gzipped(tarOf(under("tool-1.0.0", with(items, info))))), "")
+	}
+	for _, r := range []*Report{report(clone, other, ""), report(clone, other, "moved"), report(cloneOf(t, file("README", "")), other, "")} {
+		head, _, _ := strings.Cut(textOf(t, r), "\n\n")
+		if r.Result == Accounted || !strings.Contains(head, "names the commit "+other[:12]+", and not "+r.Commit[:12]) || !strings.Contains(head, "--release "+other) {
+			t.Errorf("the report begins with:\n%s", head)
+		}
+	}
+	if r := report(clone, strings.TrimSpace(git(t, clone, "rev-parse", "HEAD")), ""); r.Files[0].OtherCommit != "" {
+		t.Errorf("the tag's own commit is named:\n%s", textOf(t, r))
+	}
+}

@@ -10,10 +10,10 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/archive"
 	"gavel/internal/published/crate"
 	"gavel/internal/published/ecosystem"
@@ -37,7 +37,7 @@ type listing struct {
 }
 
 // metadataName matches the paths of the metadata files that the rules for crates, npm and Python are likely to read.
-var metadataName = regexp.MustCompile(`^[^/]+/(package\.json|Cargo\.[a-z.]+|\.cargo_vcs_info\.json|PKG-INFO|setup\.cfg|pyproject\.toml)$`)
+var metadataName = lazyregexp.New(`^[^/]+/(package\.json|Cargo\.[a-z.]+|\.cargo_vcs_info\.json|PKG-INFO|setup\.cfg|pyproject\.toml)$`)
 
 func isMetadata(p string) bool {
 	return strings.Contains(p, "-info/") || strings.Count(p, "/") == 1 && metadataName.MatchString(p)

@@ -52,6 +52,8 @@ type File struct {
 	// Top is the archive's top folder. Root is the directory of the commit that corresponds to it.
 	Top  string `json:"top,omitempty"`
 	Root string `json:"root,omitempty"`
+	// OtherCommit is the commit from which the file says that it was packed, unless that is the release's.
+	OtherCommit string `json:"other_commit,omitempty"`
 	// FromCommit, Metadata and Built count the members that are explained by the commit, as equivalent metadata, and by a
 	// build.
 	FromCommit int `json:"from_commit"`

@@ -88,6 +88,9 @@ func (r *Report) head() []string {
 		accounted += f.FromCommit + f.Metadata + f.Built + f.Accepted
 		accepted += f.Accepted
 		remaining += len(f.Remaining)
+		if f.OtherCommit != "" {
+			gravest = append(gravest, fmt.Sprintf("  %s: it names the commit %.12s, and not %.12s. To compare it with that commit, give --release %[2]s", quote(f.Name), f.OtherCommit, r.Commit))
+		}
 		gravest = append(gravest, f.gravest()...)
 	}
 	answer := "each file comes from the commit (" + words.Count(accounted, "file") + ")"

@@ -77,7 +77,8 @@ func accessOf(s *raftfsm.State, now time.Time) Access {
 			a.CIRules = append(a.CIRules, CIRule{Name: r.Name, Repository: r.Repository, Payer: s.Name(r.Payer)})
 		}
 	}
-	for _, v := range s.ReusableInvitations(now.UnixMilli()) {
+	for _, r := range s.ReusableInvitations(now.UnixMilli()) {
+		v := r.Invitation
 		a.Invitations = append(a.Invitations, Invitation{ID: fmt.Sprintf("%x", v.ID()), Operator: v.Operator, Until: timeOf(v.ExpiresWallMillis), Record: invitation.Record(v)})
 	}
 	return a

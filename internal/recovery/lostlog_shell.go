@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/printable"
 )
 
@@ -34,7 +34,7 @@ func withReason(reason string, args ...string) []string {
 	return withFlag(args, "--reason", printable.Spaced(reason))
 }
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:-]+$`)
+var plainWord = lazyregexp.New(`^[A-Za-z0-9_./:-]+$`)
 
 // shellLine quotes words for a POSIX shell. Package shellquote leaves a leading # bare, so a reason such as "#12" would
 // turn the rest of its line into a comment.

@@ -136,11 +136,15 @@ func (s *Survivor) peer() consensus.Peer {
 func (s *Survivor) Others() (others []raftfsm.Member) {
 	s.fsm.Read(func(st *raftfsm.State) { others = st.Members() })
 	others = slices.DeleteFunc(others, func(m raftfsm.Member) bool { return m.ID == s.self.ID })
+	book, _ := members.OpenAddressBook(s.config.Dir) // a damaged file has no moves, and must not prevent a recovery
 	for i, m := range others {
 		for _, p := range s.config.Peers {
 			if p.Name == m.Name && p.Name != s.self.Name && build.MemberIndex(s.genesis.Coordinators, m.ID) >= 0 {
 				others[i].Addresses.API = p.Address
 			}
+		}
+		if moved := book.Others()[m.ID].At().API; moved != "" {
+			others[i].Addresses.API = moved
 		}
 	}
 	return others

@@ -14,12 +14,14 @@ import (
 )
 
 // mayMatchErrorText lists the functions that may decide by an error's words. The only good reasons are a foreign
-// library whose errors have no kind, and a released peer that sends only the text.
+// library whose errors have no kind, a released peer that sends only the text, and the hiding of secrets.
 var mayMatchErrorText = map[string]string{
 	"api/unfit.go isUnfit":                     "released coordinators send this refusal with the code Unavailable and no detail",
 	"api/client/run_resubmit.go resultEvicted": "released coordinators refuse an evicted result with the general code CodeRefused",
 
 	"cmd/gavel/connect/joblogin.go loginEnded": "released rules refuse an ended login with the general code CodeNotAllowed",
+
+	"cmd/gavel/cli/redact.go containsSecretStart": "an error may quote a secret, as any other printed text may",
 
 	"internal/deps/locktext/locktext.go TOML":    "go-toml has one type for errors of syntax and of types",
 	"internal/project/jobfile/syntax.go explain": "go-toml has one type for errors of syntax and for repeated keys",
@@ -61,7 +63,7 @@ var (
 	// rewriter matches the functions whose result has the text of their arguments.
 	rewriter = regexp.MustCompile(`^(fmt\.Sprint|cmp\.Or$|(strings|bytes)\.(Cut|Fields|Join|Lines|Replace|Split|To|Trim))`)
 	// matcher matches the functions that look for one text in another.
-	matcher = regexp.MustCompile(`^((strings|bytes|slices)\.(Compare|Contains|Count|Cut|Equal|Has|Index|LastIndex|Split)|(regexp|\(\*regexp\.Regexp\))\.(Match|Find)|fmt\.Sscan)`)
+	matcher = regexp.MustCompile(`^((strings|bytes|slices)\.(Compare|Contains|Count|Cut|Equal|Has|Index|LastIndex|Split)|(regexp|\(\*\S*regexp\.Regexp\))\.(Match|Find)|fmt\.Sscan)`)
 	letters = regexp.MustCompile(`\pL\pL`)
 )
 

@@ -28,6 +28,7 @@ var encoded = []struct{ by, name string }{
 	{"cluster recover", "internal/recovery.Report"},
 	{"cluster status", "cmd/gavel.clusterReport"},
 	{"cluster handover", "cmd/gavel.handoverReport"},
+	{"cluster invite --list (each)", "cmd/gavel/cluster.InvitationReport"},
 	{"cluster rules", "cmd/gavel/cluster.RulesReport"},
 	{"confirm", "api/client.Confirmed"},
 	{"confirm FILE", "cmd/gavel/bazel.fileReport"},

@@ -56,7 +56,7 @@ var barred = []struct {
 
 // reserved modules are large, so each stays behind one package.
 var reserved = map[string]string{
-	"github.com/docker/docker":               "sandbox/docker",
+	"github.com/moby/moby":                   "sandbox/docker",
 	"github.com/google/go-containerregistry": "sandbox/image",
 	"github.com/hashicorp/golang-lru":        "internal/base/caches",
 	"github.com/minio/minio-go":              "cas/remote/s3",

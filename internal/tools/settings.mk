@@ -19,15 +19,10 @@ PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
 # so that something else is compiled meanwhile.
 WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/logpublisher ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
 
-# make demo and make test give Go only this tag, so they share all packages that do not import Pebble with a plain go test.
-# Without it a C compiler would compile a zstd for Pebble, which the store does not use. It is not in GOFLAGS, because the
-# programs that tests compile would get it too.
-NO_C_ZSTD = -tags pebblegozstd
-# All other targets compile as a release does: statically, and without paths or debuggers' tables.
-ifneq ($(filter-out demo test,$(or $(MAKECMDGOALS),build)),)
+# All targets compile as a release does: statically, and without paths or debuggers' tables. Each set of flags
+# has its own objects in Go's cache, so with one set each package is compiled once.
 export CGO_ENABLED = 0
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath -gcflags=all=-dwarf=false
-endif
+export GOFLAGS := $(filter-out -trimpath -gcflags=all=-dwarf=false,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath -gcflags=all=-dwarf=false
 # The compiler then collects its garbage less often. What it writes is the same.
 export GOGC ?= 400
 
@@ -39,8 +34,8 @@ export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
 # make test leaves out the tests that call longtest.Slow, and these packages. QUICK= runs all, as CI does.
-# The first three are no part of the product. A first build needs none of the next three, and most of the others' time is linking.
-LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/[a-z]+|cmd/gavel/
+# The first three are no part of the product. A first build needs none of the next four, and most of the others' time is linking.
+LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|deps|published|coordinator/[a-z]+|cmd/gavel/
 # It runs these all the same, and those that WAITING names.
 KEPT_IN  = ./internal/testkit/promtext $(addprefix ./coordinator/,citokens farmtasks images members mirror service storage)
 QUICK ?= 1

@@ -26,7 +26,7 @@
     - if: $CI_COMMIT_BRANCH && $GAVEL_BRANCHES == null && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
     - if: $CI_COMMIT_TAG && $GAVEL_TAGS && $CI_COMMIT_TAG =~ $GAVEL_TAGS
     - if: $CI_COMMIT_TAG && $GAVEL_TAGS == null && $CI_COMMIT_REF_PROTECTED == "true"
-  image: golang:1.26 # has git and curl too
+  image: golang:1.27 # has git and curl too
   # GitLab makes all tokens at the job's start. Each is good for one login, and the farm accepts it for an hour.
   id_tokens:
     GAVEL_ID_TOKEN:

@@ -45,7 +45,7 @@ func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 		if points[i], err = decodeG1(sigs[i][:]); err != nil {
 			return fmt.Errorf("reading signature %d of the batch: %w", i, err)
 		}
-		hashes[i] = hashToG1(msgs[i], signatureDST)
+		hashes[i] = hashMessage(msgs[i])
 	}
 	coefficients := batchCoefficients(key, msgs, sigs)
 	sig := linearCombination(points, coefficients)

@@ -40,15 +40,12 @@ func (g *Group) VerifyPartial(msg []byte, p Partial) error {
 // Combine returns the group's signature on msg. It needs valid partial signatures from a threshold of different
 // members, and ignores invalid ones. The result is verified, and does not depend on which members signed.
 func (g *Group) Combine(msg []byte, partials []Partial) (Signature, error) {
-	t := Threshold(len(g.Shares))
-	distinct := distinctMembers(partials, len(g.Shares))
 	// Members are usually honest, and verifying one combined signature is cheaper than
 	// verifying each partial.
-	if len(distinct) >= t {
-		if sig, err := interpolate(distinct[:t]); err == nil && Verify(g.Key, msg, sig) == nil {
-			return sig, nil
-		}
+	if sig, err := g.Candidate(partials); err == nil && Verify(g.Key, msg, sig) == nil {
+		return sig, nil
 	}
+	t := Threshold(len(g.Shares))
 	var valid []Partial
 	seen := make(map[uint32]bool)
 	for _, p := range partials {
@@ -68,6 +65,16 @@ func (g *Group) Combine(msg []byte, partials []Partial) (Signature, error) {
 		return Signature{}, fmt.Errorf("the public shares do not match the group key: %w", err)
 	}
 	return sig, nil
+}
+
+// Candidate combines the first partial signatures of a threshold of members, and verifies nothing. If they are valid, the
+// result is the group's signature. The caller must verify it, for example in a batch.
+func (g *Group) Candidate(partials []Partial) (Signature, error) {
+	t, distinct := Threshold(len(g.Shares)), distinctMembers(partials, len(g.Shares))
+	if len(distinct) < t {
+		return Signature{}, fmt.Errorf("%w: %d members have signed, but %d are needed", ErrTooFew, len(distinct), t)
+	}
+	return interpolate(distinct[:t])
 }
 
 // distinctMembers returns the first partial signature of each member of the group, in the given order.

@@ -3,6 +3,7 @@ package beacon_test
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"testing"
 
 	"gavel/raftfsm/beacon"
@@ -20,8 +21,8 @@ func TestEverySubsetGivesTheSameSignature(t *testing.T) {
 				t.Fatal(err)
 			}
 			pick := func(chosen []int) (out []beacon.Partial) {
-				for i := len(chosen) - 1; i >= 0; i-- {
-					out = append(out, f.shares[chosen[i]].Sign(msg))
+				for _, c := range slices.Backward(chosen) {
+					out = append(out, f.shares[c].Sign(msg))
 				}
 				return out
 			}

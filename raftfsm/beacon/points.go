@@ -2,6 +2,7 @@ package beacon
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -122,6 +123,26 @@ func hashToG1(msg, dst []byte) bls.G1Affine {
 		// That happens only for a tag above 255 bytes, and both of ours are constants.
 		panic(fmt.Sprintf("beacon: hashing to the curve: %v", err))
 	}
+	return p
+}
+
+// lastHashes caches the results of hashMessage. A coordinator verifies the group's signature
+// on a message shortly after it has signed that message, and hashing takes a sixth of a verification.
+var lastHashes [256]atomic.Pointer[hashedMessage]
+
+type hashedMessage struct {
+	msg   string
+	point bls.G1Affine
+}
+
+// hashMessage returns the point that a signature on msg multiplies.
+func hashMessage(msg []byte) bls.G1Affine {
+	slot := &lastHashes[sha256.Sum256(msg)[0]]
+	if last := slot.Load(); last != nil && last.msg == string(msg) {
+		return last.point
+	}
+	p := hashToG1(msg, signatureDST)
+	slot.Store(&hashedMessage{string(msg), p})
 	return p
 }
 

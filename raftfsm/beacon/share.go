@@ -45,7 +45,7 @@ func (s Share) Sign(msg []byte) Partial {
 	if s.secret.value == nil {
 		panic("beacon: signing with an empty share")
 	}
-	hash := hashToG1(msg, signatureDST)
+	hash := hashMessage(msg)
 	point := mulG1(&hash, s.secret.value)
 	return Partial{Index: s.Index, Sig: point.Bytes()}
 }

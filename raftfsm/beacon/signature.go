@@ -96,7 +96,7 @@ func verify(key, msg []byte, sig Signature) error {
 	if err != nil {
 		return fmt.Errorf("reading signature: %w", err)
 	}
-	hash := hashToG1(msg, signatureDST)
+	hash := hashMessage(msg)
 	if !pairingHolds(&s, &hash, &point) {
 		return ErrBadSignature
 	}

@@ -143,11 +143,15 @@ const (
 // operator's members, because these workers all belong to one operator.
 const MaxAtOnce = maxMembers
 
+// SingleUse is the value of Reusable.AtOnce that only records an invitation for one machine, so that the admin can list
+// it. It needs RuleInvitationsListed.
+const SingleUse = 1<<32 - 1
+
 // Reusable is the admin's command that lets an invitation admit any number of workers until it expires.
 type Reusable struct {
 	Invitation JoinInvitation
 	// AtOnce is the maximum number of the invitation's workers that may be present at the same time. 0 revokes the
-	// invitation, even a single-use one.
+	// invitation, even a single-use one. SingleUse records the invitation, and does not make it reusable.
 	AtOnce       uint32
 	WaitMillis   int64 // how long a build waits for its workers to come
 	ForgetMillis int64 // after how long the record of a gone worker expires

@@ -63,7 +63,11 @@ func (b *Build) noPanel(e *Env) {
 		return
 	}
 	if e.house() {
-		b.deliverUnconfirmed(e, EnvironmentDependent, "results differ between machines, and too few other machines are left to decide")
+		reason := "results differ between machines, and too few other machines are left to decide"
+		if b.Rules.Has(RuleFlakyWithoutPanel) {
+			reason = b.flakyReason(reason)
+		}
+		b.deliverUnconfirmed(e, EnvironmentDependent, reason)
 		return
 	}
 	b.conclude(e, Unverified, "results differ, and fewer than three other workers could decide")

@@ -53,7 +53,7 @@ const sizedDraft = 3
 
 // paidDraft is the number of the draft (the development revision) of RulesPaid. Raise it with each change of these rules,
 // until they are released.
-const paidDraft = 1
+const paidDraft = 2
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -221,6 +221,10 @@ const (
 	RuleSpotRate         = Rule(RulesPaid) // a spot pool pays validators a rate for their time, and leaves out workers that ask more
 	RuleTries            = Rule(RulesPaid) // terms may name the build that they try again, and a build is tried again only once
 	RuleJoins            = Rule(RulesPaid) // a submission that may use the cache joins an equal build that is under way
+
+	RuleGrantsWithBlobs   = Rule(RulesPaid) // coordinators send each other a blob and its grant in one call
+	RuleInvitationsListed = Rule(RulesPaid) // the farm state also has the unused invitations for one machine
+	RuleFlakyWithoutPanel = Rule(RulesPaid) // the reason of a build without a panel says "flaky" if a recheck differs
 )
 
 // Has reports whether a version has a rule.

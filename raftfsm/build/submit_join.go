@@ -29,14 +29,39 @@ func (b *Build) Joinable() bool {
 // must be checked at least as well as t demands, as in Answers.
 func (b *Build) CanServe(t *Terms, pool *Pool) bool {
 	own := &b.Terms
-	checked := own.Validators >= t.Validators && own.SamplePPM >= t.SamplePPM && own.ValueAtRisk >= t.ValueAtRisk && t.Vary&^own.Vary == 0 &&
-		(len(own.Warm) == 0 || len(t.Warm) > 0)
-	same := slices.Equal(own.Expect, t.Expect) && own.LogKey == t.LogKey && (t.Kind == "" || t.Kind == own.Kind)
 	// A requester who offers more for a build that finds no builder must not be left waiting for it. A rate pool derives
 	// the maximum price from the declared time.
 	offersEnough := b.Builder() != nil || own.Priority >= t.Priority && (own.Reserve >= t.Reserve || pool.Lane == LaneRate)
 	mayPass := b.Verdict == 0 || b.Verdict.Assured() == assurance.Reproduced
-	return checked && same && offersEnough && mayPass && b.Joined < maxJoined
+	return own.DemandsAllOf(t) && own.LogKey == t.LogKey && offersEnough && mayPass && b.Joined < maxJoined
+}
+
+// DemandsAllOf reports whether a build with the terms t is checked at least as well as the other terms demand.
+func (t *Terms) DemandsAllOf(other *Terms) bool {
+	return t.Validators >= other.Validators && t.SamplePPM >= other.SamplePPM && t.ValueAtRisk >= other.ValueAtRisk &&
+		other.Vary&^t.Vary == 0 && slices.Equal(t.Expect, other.Expect) && (other.Kind == "" || other.Kind == t.Kind) &&
+		(len(t.Warm) == 0 || len(other.Warm) > 0) && (!t.Provisional || other.Provisional)
+}
+
+// CheckNextTry refuses terms that cannot be the next try of b. The id of b leads to its next try, so that try must not
+// take the place of a result, or pass with less checking.
+func (b *Build) CheckNextTry(t *Terms) Outcome {
+	switch {
+	case b.Verdict == 0:
+		return Refuse(CodeWrongState, "the build that this one replaces is still %v", b.State)
+	case b.hasUsableResult():
+		return Refuse(CodeWrongState, "the build that this one replaces has a result")
+	case !t.DemandsAllOf(&b.Terms):
+		return Refuse(CodeWrongState, "the build that this one replaces demands more checking")
+	}
+	return Outcome{}
+}
+
+// hasUsableResult reports whether the build has delivered the result of a command that ran to its end. The result is not
+// usable if a warm cache may have spoiled it, and no panel has judged it.
+func (b *Build) hasUsableResult() bool {
+	poisoned := b.Verdict != Judged && slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Opening.Warm && b.recheckDiffers(a) })
+	return b.Assurance().Meets(assurance.Order{}) == nil && !b.isLimitResult(b.Delivered) && !poisoned
 }
 
 // Waiting returns how many requests wait for the build.

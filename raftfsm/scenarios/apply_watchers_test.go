@@ -132,3 +132,12 @@ func TestAdmissionsAndPricesWakeNoBystander(t *testing.T) {
 		t.Errorf("the first price of a period wakes everyone: %v; the second: %v", first, second)
 	}
 }
+
+// A worker that began to rest just after the advice had ended never learned that it still rested.
+func TestANewStakeLimitWakesItsWorker(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 1})
+	f.must(f.command(f.workers[0], build.TypeLimit, &build.Limit{Most: build.RestingLimit}))
+	if _, told := f.probe().Internals().Concerned[build.AccountID(f.workers[0])]; !told {
+		t.Error("the worker is not told of its new limit")
+	}
+}

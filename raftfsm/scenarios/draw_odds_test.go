@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gavel/internal/assurance"
+	"gavel/internal/testkit/longtest"
 	. "gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -173,6 +174,7 @@ func TestNoClaimLeavesABuildToColluders(t *testing.T) {
 
 // The honest workers cannot run the build, so seats pass on until colluders have them.
 func TestGivingUpLeavesNoBuildToColluders(t *testing.T) {
+	longtest.Slow(t)
 	const builds = 200 // with 40, a chance of a tenth passes the bound below in one of 60 draws
 	for _, lane := range []build.Lane{build.LaneHouse, build.LaneSpot} {
 		for _, claim := range []string{"giving up", "silence", "limits"} {

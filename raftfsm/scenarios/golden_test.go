@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/longtest"
 	. "gavel/raftfsm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -111,6 +112,7 @@ func (c *chaos) ofRules10() build.Command {
 
 // Rules 11 are released. These hashes come from the state machine of that release, 1997cb3f.
 func TestRules11ReachTheReleasedStates(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		lane    build.Lane
 		workers int
@@ -218,6 +220,7 @@ func TestRules11KeepTheirOverpayments(t *testing.T) {
 
 // Rules 12 are released. These hashes come from the state machine of that release, 0472053b.
 func TestRules12ReachTheReleasedStates(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		lane    build.Lane
 		workers int
@@ -242,7 +245,7 @@ func TestRules12ReachTheReleasedStates(t *testing.T) {
 			}
 			f.noteRules12(met)
 		}
-		for _, what := range strings.Fields(c.reaches) {
+		for what := range strings.FieldsSeq(c.reaches) {
 			if !met[what] {
 				t.Errorf("%v, %d workers: the farm never met %q, only %v", c.lane, c.workers, what, met)
 			}
@@ -299,6 +302,7 @@ func (c *chaos) ofRules12() build.Command {
 
 // Rules 13 are released. These hashes come from the state machine of that release, ef2a0a81.
 func TestRules13ReachTheReleasedStates(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		lane    build.Lane
 		workers int
@@ -321,7 +325,7 @@ func TestRules13ReachTheReleasedStates(t *testing.T) {
 			}
 			f.noteRules13(met)
 		}
-		for _, what := range strings.Fields(c.reaches) {
+		for what := range strings.FieldsSeq(c.reaches) {
 			if !met[what] {
 				t.Errorf("%v, %d workers: the farm never met %q, only %v", c.lane, c.workers, what, met)
 			}

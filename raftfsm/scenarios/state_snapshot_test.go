@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -30,6 +31,7 @@ func FuzzRestore(f *testing.F) {
 
 // Fuzzing found that a snapshot's second copy of the ledger's totals could hold any numbers.
 func TestRestoreIgnoresNoByte(t *testing.T) {
+	longtest.Slow(t)
 	farm := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 2, replicas: 1, drop: credit, seed: 5})
 	_, raw := farm.probe().Snapshot()
 	for i, b := range raw {

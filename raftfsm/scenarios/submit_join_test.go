@@ -123,3 +123,41 @@ func TestABuildIsTriedAgainOnlyOnce(t *testing.T) {
 	old := spotAlone(t, build.RulesSized)
 	old.refused(build.CodeMalformed, old.command(old.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
 }
+
+// A weaker try could name a build that had passed. The old id then led to a result that nobody had rebuilt.
+func TestATryReplacesNoResultAndDemandsNoLess(t *testing.T) {
+	f := spotAlone(t, build.NewestRules)
+	terms := f.terms(build.LaneSpot)
+	try := func(t build.Terms) build.Command {
+		return f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: t})
+	}
+	passed := f.submit(0, terms)
+	f.auctioned(passed, prices(8)...)
+	f.runsFor(passed, 2, after(2))
+	terms = f.terms(build.LaneSpot)
+	terms.Replaces = passed
+	f.refused(build.CodeWrongState, try(terms))
+
+	terms.Replaces = ID{}
+	terms.Validators, terms.ValueAtRisk, terms.Budget = 3, credit, 60*credit
+	terms.Replaces = f.submit(0, terms)
+	f.must(f.cancelCommand(terms.Replaces))
+	for _, weaken := range []func(*build.Terms){
+		func(t *build.Terms) { t.Validators-- },
+		func(t *build.Terms) { t.SamplePPM-- },
+		func(t *build.Terms) { t.ValueAtRisk = 0 },
+		func(t *build.Terms) { t.Warm = []string{".cache"} },
+		func(t *build.Terms) { t.Expect = []build.Expected{{Path: "app"}} },
+	} {
+		weaker := terms
+		weaken(&weaker)
+		f.refused(build.CodeWrongState, try(weaker))
+	}
+	f.must(try(terms))
+
+	terms.Replaces = ID{42} // the farm state cannot compare a try with a build that it has dropped
+	weaker := terms
+	weaker.Validators--
+	f.must(try(weaker))
+	f.refused(build.CodeWrongState, try(terms))
+}

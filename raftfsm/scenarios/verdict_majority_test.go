@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/longtest"
 	. "gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -193,6 +194,7 @@ func TestSilentFourthDoesNotBlock(t *testing.T) {
 // Whatever the machines get, both implementations agree and no contradicted result is delivered: judged
 // checks both for every build.
 func TestRandomResultsAreNeverContradicted(t *testing.T) {
+	longtest.Slow(t)
 	rng := rand.New(rand.NewPCG(9, 9))
 	seen := map[build.State]int{}
 	for workers := 2; workers <= 9; workers++ {
@@ -230,6 +232,20 @@ func TestDisplacedBuilderIsPaid(t *testing.T) {
 		f.auctioned(id, prices(8)...)
 		if b := f.finished(id, script("abc", "add", "eeeee")); b.Delivered != result2(delivered) || b.Payment != prices(8)[0] {
 			t.Errorf("rules %d: %v, paid %v: %s", rules, b.Verdict, b.Payment, b.Reason)
+		}
+	}
+}
+
+// A test that failed at random was blamed on the machines, although one worker had both results.
+func TestABuildWithoutAPanelIsCalledFlakyIfAMachineHasTwoResults(t *testing.T) {
+	for _, c := range []struct {
+		rules          build.Rules
+		first, recheck string
+		flaky          bool
+	}{{build.NewestRules, "abb", "aab", true}, {build.NewestRules, "abc", "abc", false}, {build.RulesSized, "abb", "aab", false}} {
+		b := houseFarm(t, c.rules, 3).houseBuild(2, script(c.first, c.recheck, ""))
+		if strings.HasPrefix(b.Reason, "flaky") != c.flaky {
+			t.Errorf("rules %d, rechecks %s: the build is %v: %s", c.rules, c.recheck, b.Verdict, b.Reason)
 		}
 	}
 }

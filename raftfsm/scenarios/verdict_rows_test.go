@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gavel/internal/assurance"
+	"gavel/internal/testkit/longtest"
 	. "gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -313,6 +314,7 @@ func (s *randomShift) run(a *build.Attempt, l Lease) string {
 
 // The oracle knows what each row is. Every settled build is also judged by the second implementation.
 func TestRandomShifts(t *testing.T) {
+	longtest.Slow(t)
 	seen := map[string]int{}
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 28))

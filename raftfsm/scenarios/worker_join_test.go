@@ -134,3 +134,41 @@ func TestLoansAgainstOracle(t *testing.T) {
 		}
 	}
 }
+
+// The admin could not list an invitation for one machine, because the farm learned of it only when it was used.
+func TestRecordedInvitationIsListedWhileItAdmits(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 1, replicas: 2, drop: 1000})
+	f.wallAt(500)
+	record := func(v build.JoinInvitation) build.Command {
+		return f.command(f.admin, build.TypeReusable, &build.Reusable{Invitation: v, AtOnce: build.SingleUse})
+	}
+	wantListed := func(want int) {
+		t.Helper()
+		if all, reusable := f.state().Invitations(500), f.state().ReusableInvitations(500); len(all) != want || len(reusable) > 0 {
+			t.Fatalf("the farm lists %d invitations and %d reusable ones, want %d and 0", len(all), len(reusable), want)
+		}
+	}
+	used, revoked := f.workerInvitation(0, nil), f.workerInvitation(1, nil)
+	expiring := f.workerInvitation(2, func(v *build.JoinInvitation) { v.Role = escrow.Coordinator })
+	for _, v := range []build.JoinInvitation{used, revoked, expiring, used} {
+		f.must(record(v))
+	}
+	f.snapshotRestore(1)
+	wantListed(3)
+	f.must(f.workerJoins(0, used, nil))
+	f.refusedFor("works only once", f.workerJoins(1, used, nil))
+	wantListed(2)
+	f.must(f.command(f.admin, build.TypeReusable, &build.Reusable{Invitation: revoked}))
+	f.must(record(revoked))
+	f.refusedFor("was revoked", f.workerJoins(1, revoked, nil))
+	wantListed(1)
+	f.must(f.workerJoins(1, f.workerInvitation(3, nil), nil)) // release 0.8 recorded none
+	f.wallAt(1000)
+	wantListed(0)
+	f.same()
+}
+
+func TestRules13RecordNoInvitationForOneMachine(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 1, replicas: 1, under: build.RulesSized})
+	f.refusedFor("must admit 1 to 512 workers", f.command(f.admin, build.TypeReusable, &build.Reusable{Invitation: f.workerInvitation(0, nil), AtOnce: build.SingleUse}))
+}

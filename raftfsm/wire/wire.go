@@ -235,11 +235,9 @@ func (c *Coder) String(v *string, limit int) {
 		return
 	}
 	b := c.take(n)
-	for _, x := range b {
-		if x == 0 {
-			c.fail("NUL in a string")
-			return
-		}
+	if slices.Contains(b, 0) {
+		c.fail("NUL in a string")
+		return
 	}
 	*v = string(b)
 }

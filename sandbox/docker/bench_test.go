@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/strslice"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox"
 )
@@ -101,19 +101,20 @@ func clientRun(b *testing.B) {
 }
 
 func bareRun(b *testing.B, r *Runner, ctx context.Context) (remove func()) {
-	made, err := r.engine.ContainerCreate(ctx,
-		&engine.Config{Image: busybox, Cmd: strslice.StrSlice{"/bin/true"}, Labels: r.labels("bare")},
-		&engine.HostConfig{NetworkMode: "none"}, nil, nil, "")
+	made, err := r.engine.ContainerCreate(ctx, client.ContainerCreateOptions{
+		Config:     &engine.Config{Image: busybox, Cmd: []string{"/bin/true"}, Labels: r.labels("bare")},
+		HostConfig: &engine.HostConfig{NetworkMode: "none"},
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
-	exited, lost := r.engine.ContainerWait(ctx, made.ID, engine.WaitConditionNextExit)
-	if err := r.engine.ContainerStart(ctx, made.ID, engine.StartOptions{}); err != nil {
+	wait := r.engine.ContainerWait(ctx, made.ID, client.ContainerWaitOptions{Condition: engine.WaitConditionNextExit})
+	if _, err := r.engine.ContainerStart(ctx, made.ID, client.ContainerStartOptions{}); err != nil {
 		b.Fatal(err)
 	}
 	select {
-	case <-exited:
-	case err := <-lost:
+	case <-wait.Result:
+	case err := <-wait.Error:
 		b.Fatal(err)
 	}
 	return func() {

@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/mount"
-	"github.com/docker/docker/api/types/strslice"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -49,9 +48,9 @@ func (r *Runner) containerConfig(run string, s sandbox.Spec, facts imageFacts) *
 	v := s.Surroundings()
 	return &engine.Config{
 		Image:       facts.id,
-		Entrypoint:  strslice.StrSlice{pid1.Path},
-		Cmd:         strslice.StrSlice{}, // PID 1 receives the command on standard input
-		Env:         facts.variables,     // a name without a value removes the variable, which would reach PID 1
+		Entrypoint:  []string{pid1.Path},
+		Cmd:         []string{},      // PID 1 receives the command on standard input
+		Env:         facts.variables, // a name without a value removes the variable, which would reach PID 1
 		User:        fmt.Sprintf("%d:%d", v.UID, v.UID),
 		Hostname:    v.Hostname,
 		WorkingDir:  "/",
@@ -75,7 +74,7 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, f files) *engine.HostCon
 	h := &engine.HostConfig{
 		NetworkMode:    "none",
 		Runtime:        r.config.Runtime,
-		CapDrop:        strslice.StrSlice{"ALL"},
+		CapDrop:        []string{"ALL"},
 		SecurityOpt:    []string{"no-new-privileges", "seccomp=" + filter},
 		MaskedPaths:    append(sandbox.HiddenProc(), hiddenSys...),
 		ReadonlyRootfs: true,
@@ -87,12 +86,10 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, f files) *engine.HostCon
 			"/tmp":     fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", s.Limits.DiskBytes),
 			"/dev/shm": fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", container.SharedMemoryBytes), // the engine's own is noexec
 		},
-		Resources: engine.Resources{
-			Memory:     s.Limits.Memory(),
-			MemorySwap: s.Limits.Memory(), // the sum of memory and swap, so there is no swap
-			PidsLimit:  &pids,
-			NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
-		},
+		Memory:     s.Limits.Memory(),
+		MemorySwap: s.Limits.Memory(), // the sum of memory and swap, so there is no swap
+		PidsLimit:  &pids,
+		NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
 	}
 	if s.Profile.OneUser {
 		for dir := range h.Tmpfs {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	engineimage "github.com/docker/docker/api/types/image"
+	engineimage "github.com/moby/moby/api/types/image"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -25,8 +25,8 @@ import (
 // These suffixes end the names of modified copies of an image.
 const (
 	oneUserSuffix = "-one-user"
-	// noVolumesSuffix marks a copy of an image with the same layers but without volumes. Only an image that a person or an
-	// earlier release has loaded can have volumes.
+	// noVolumesSuffix marks a copy of an image with the same layers but without volumes or ports. Only an image that a
+	// person or an earlier release has loaded can have those.
 	noVolumesSuffix = "-no-volumes"
 )
 
@@ -70,6 +70,8 @@ func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (
 		return r.copyOf(ctx, root, original.id, copyKind{oneUserSuffix, "for a sandbox with one user", r.withCopyForOneUser})
 	case original.hasVolumes:
 		return r.copyOf(ctx, root, original.id, copyKind{noVolumesSuffix, "without its volumes", r.withSaved}) // add drops the config
+	case original.hasOddPorts:
+		return r.copyOf(ctx, root, original.id, copyKind{noVolumesSuffix, "without its ports", r.withSaved})
 	}
 	return original, nil
 }

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -141,13 +141,13 @@ func TestKilledWorkerLeavesNoSpare(t *testing.T) {
 // test's own time limit stops the wait.
 func awaitAsleep(t *testing.T, r *Runner, owner string) {
 	t.Helper()
-	running := filters.NewArgs(filters.Arg("label", ownerLabel+"="+owner), filters.Arg("status", "running"))
+	running := client.Filters{}.Add("label", ownerLabel+"="+owner).Add("status", "running")
 	for {
-		list, err := r.engine.ContainerList(context.Background(), engine.ListOptions{Filters: running})
+		list, err := r.engine.ContainerList(context.Background(), client.ContainerListOptions{Filters: running})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(list) == 0 {
+		if len(list.Items) == 0 {
 			return
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -184,19 +184,19 @@ func killWorker(t *testing.T, root string) {
 		t.Fatalf("the worker said %q, %v", line, err)
 	}
 	ctx := context.Background()
-	mine, err := observer.engine.ContainerList(ctx, engine.ListOptions{All: true, Filters: filters.NewArgs(filters.Arg("label", ownerLabel+"="+c.Owner))})
-	if err != nil || len(mine) != 1 {
-		t.Fatalf("the worker has %d containers, %v", len(mine), err)
+	mine, err := observer.engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", ownerLabel+"="+c.Owner)})
+	if err != nil || len(mine.Items) != 1 {
+		t.Fatalf("the worker has %d containers, %v", len(mine.Items), err)
 	}
-	ended, failed := observer.engine.ContainerWait(ctx, mine[0].ID, engine.WaitConditionNextExit)
+	wait := observer.engine.ContainerWait(ctx, mine.Items[0].ID, client.ContainerWaitOptions{Condition: engine.WaitConditionNextExit})
 
 	if err := worker.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	worker.Wait()
 	select { // it must end by itself; only the test's own time limit stops the wait
-	case <-ended:
-	case err := <-failed:
+	case <-wait.Result:
+	case err := <-wait.Error:
 		t.Fatal(err)
 	}
 
@@ -219,11 +219,15 @@ func TestSweepAfterEachRun(t *testing.T) {
 	r := newRunner(t)
 	closing(t, r)
 	ctx := context.Background()
-	stray, err := r.engine.ContainerCreate(ctx, &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: r.labels("gone")}, nil, nil, nil, "")
+	stray, err := r.engine.ContainerCreate(ctx, client.ContainerCreateOptions{
+		Config: &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: r.labels("gone")},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := r.engine.ContainerCreate(ctx, &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: map[string]string{ownerLabel: "itest-other"}}, nil, nil, nil, "")
+	other, err := r.engine.ContainerCreate(ctx, client.ContainerCreateOptions{
+		Config: &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: map[string]string{ownerLabel: "itest-other"}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,10 +235,10 @@ func TestSweepAfterEachRun(t *testing.T) {
 	s, _ := shell(t, busybox, "true")
 	mustRun(t, r, s)
 	noLeftovers(t, r)
-	if _, err := r.engine.ContainerInspect(ctx, stray.ID); err == nil {
+	if _, err := r.engine.ContainerInspect(ctx, stray.ID, client.ContainerInspectOptions{}); err == nil {
 		t.Error("the stray container is still there")
 	}
-	if _, err := r.engine.ContainerInspect(ctx, other.ID); err != nil {
+	if _, err := r.engine.ContainerInspect(ctx, other.ID, client.ContainerInspectOptions{}); err != nil {
 		t.Errorf("another owner's container: %v", err)
 	}
 }

@@ -38,7 +38,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/docker/client"
+	"github.com/moby/moby/client"
 
 	"gavel/internal/base/caches"
 	"gavel/sandbox"

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/mount"
-	"github.com/docker/docker/api/types/system"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/system"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"

@@ -13,12 +13,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/docker/api/types"
-	"github.com/docker/docker/api/types/system"
-	"github.com/docker/docker/client"
+	"github.com/moby/moby/api/types/system"
+	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/retry"
-	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )
@@ -35,7 +34,7 @@ func connect(host string) (*client.Client, error) {
 	if !strings.HasPrefix(host, "unix://") {
 		return nil, fmt.Errorf("the Docker engine at %s might be on another machine, where it cannot read the build's files; set DOCKER_HOST to a unix:// socket on this machine", host)
 	}
-	engine, err := client.NewClientWithOpts(client.WithHost(host), client.WithAPIVersionNegotiation())
+	engine, err := client.New(client.WithHost(host))
 	if err != nil {
 		return nil, fmt.Errorf("connecting to the Docker engine at %s: %w", host, err)
 	}
@@ -46,12 +45,13 @@ func connect(host string) (*client.Client, error) {
 func (r *Runner) queryEngine(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	info, err := r.engine.Info(ctx)
+	answer, err := r.engine.Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return container.Unavailable(r.unreachableError(err))
 	}
+	info := answer.Info
 	// Without an answer the engine counts as Docker's. Try fails if it is not.
-	if version, _ := r.engine.ServerVersion(ctx); isPodman(version) {
+	if version, _ := r.engine.ServerVersion(ctx, client.ServerVersionOptions{}); isPodman(version) {
 		return container.Unavailable(fmt.Errorf("the engine at %s is Podman %s, which accepts neither gavel's filter of system calls nor its mounts through Docker's API; use --sandbox oci, which needs only Podman's crun or runc, or --sandbox native", r.engine.DaemonHost(), version.Version))
 	}
 	if err := checkEngine(info, r.config.Runtime); err != nil {
@@ -74,9 +74,11 @@ func (r *Runner) queryEngine(ctx context.Context) error {
 // unreachableError explains why the engine cannot be reached, and tells the user what to do.
 func (r *Runner) unreachableError(err error) error {
 	host := r.engine.DaemonHost()
+	// The client's error does not wrap a denied permission, so the kernel is asked.
+	access := unix.Faccessat(unix.AT_FDCWD, strings.TrimPrefix(host, "unix://"), unix.W_OK, unix.AT_EACCESS)
 	switch {
-	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this user may not access the Docker engine at %s; run the worker as root: %w", host, err)
+	case client.IsErrConnectionFailed(err) && errors.Is(access, fs.ErrPermission):
+		return fmt.Errorf("this user may not access the Docker engine at %s; run the worker as root: %w", host, access)
 	case connectionLost(err):
 		return fmt.Errorf("no Docker engine answers at %s; start it (systemctl start docker, or dockerd as root), set DOCKER_HOST, or use --sandbox native: %w", host, err)
 	case errors.Is(err, context.DeadlineExceeded):
@@ -86,8 +88,8 @@ func (r *Runner) unreachableError(err error) error {
 }
 
 // isPodman returns whether an engine is Podman's imitation of Docker.
-func isPodman(v types.Version) bool {
-	return slices.ContainsFunc(v.Components, func(c types.ComponentVersion) bool { return c.Name == "Podman Engine" })
+func isPodman(v client.ServerVersionResult) bool {
+	return slices.ContainsFunc(v.Components, func(c system.ComponentVersion) bool { return c.Name == "Podman Engine" })
 }
 
 // checkEngine returns an error if the engine cannot run commands at all.
@@ -130,7 +132,7 @@ func weaknesses(info system.Info) []string {
 		{tracersPassFilters(info.KernelVersion), "the Docker engine runs on a Linux before 4.8, where a debugger can get around the filter of system calls"},
 		{!info.PidsLimit, "the Docker engine cannot limit processes"},
 		{!info.CPUCfsQuota, "the Docker engine cannot limit CPU time"},
-		{containerdImages(info), sandboxnote.Containerd},
+		{containerdImages(info), sandbox.NoteContainerd},
 	} {
 		if w.weak {
 			notes = append(notes, w.note)

@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/moby/moby/client"
+
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
@@ -78,7 +80,7 @@ func (e *privateEngine) start(t *testing.T) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if _, err := engine.Ping(deadline); err == nil {
+		if _, err := engine.Ping(deadline, client.PingOptions{}); err == nil {
 			return
 		}
 		select {
@@ -251,9 +253,9 @@ func otherRuntimeKeepsContract(t *testing.T) {
 			case <-log.seen:
 			}
 			for run := range r.currentRuns() {
-				found, err := r.engine.ContainerInspect(ctx, containerName(run))
-				if err != nil || found.HostConfig.Runtime != "other" {
-					t.Errorf("the container is run by %+v, %v", found.HostConfig, err)
+				found, err := r.engine.ContainerInspect(ctx, containerName(run), client.ContainerInspectOptions{})
+				if err != nil || found.Container.HostConfig.Runtime != "other" {
+					t.Errorf("the container is run by %+v, %v", found.Container.HostConfig, err)
 				}
 			}
 			cancel()

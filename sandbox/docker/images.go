@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/image"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox/container"
 )
@@ -16,6 +17,9 @@ type imageFacts struct {
 	id string
 	// hasVolumes says that the config declares volumes. The engine would mount them in every container.
 	hasVolumes bool
+	// hasOddPorts says that the config exposes something other than single ports, such as a range. Every container would
+	// inherit that, and the client cannot decode the engine's description of such a container.
+	hasOddPorts bool
 	// variables are the names of the config's environment variables.
 	variables []string
 	// copyBytes is the size of the image's last modified copy, if that copy was too large to load.
@@ -37,6 +41,11 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 		facts = imageFacts{id: found.ID}
 		if found.Config != nil {
 			facts.hasVolumes = len(found.Config.Volumes) > 0
+			for port := range found.Config.ExposedPorts {
+				if _, err := network.ParsePort(port); err != nil {
+					facts.hasOddPorts = true
+				}
+			}
 			for _, variable := range found.Config.Env {
 				name, _, _ := strings.Cut(variable, "=")
 				facts.variables = append(facts.variables, name)
@@ -56,7 +65,7 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 
 // inspect asks the Docker engine about the named image. It looks for the tag that this runner gives to such an image.
 // If there is none, and Config.Images lists the name, it looks for an image with that id.
-func (r *Runner) inspect(ctx context.Context, name string) (image.InspectResponse, error) {
+func (r *Runner) inspect(ctx context.Context, name string) (client.ImageInspectResult, error) {
 	found, err := r.engine.ImageInspect(ctx, r.tag(name))
 	if cerrdefs.IsNotFound(err) && r.config.lists(name) {
 		return r.engine.ImageInspect(ctx, name)

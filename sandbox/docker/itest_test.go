@@ -11,9 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
-	"github.com/docker/docker/api/types/volume"
+	"github.com/moby/moby/client"
 
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
@@ -102,20 +100,20 @@ func leftovers(t testing.TB, r *Runner) []string {
 	r.dropSpare()
 	r.removals.Wait()
 	ctx := context.Background()
-	mine := filters.NewArgs(filters.Arg("label", ownerLabel+"="+r.config.Owner))
+	mine := client.Filters{}.Add("label", ownerLabel+"="+r.config.Owner)
 	var left []string
-	containers, err := r.engine.ContainerList(ctx, engine.ListOptions{All: true, Filters: mine})
+	containers, err := r.engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: mine})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range containers {
+	for _, c := range containers.Items {
 		left = append(left, "container "+c.ID+" "+c.Status)
 	}
-	volumes, err := r.engine.VolumeList(ctx, volume.ListOptions{Filters: mine})
+	volumes, err := r.engine.VolumeList(ctx, client.VolumeListOptions{Filters: mine})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range volumes.Volumes {
+	for _, v := range volumes.Items {
 		left = append(left, "volume "+v.Name)
 	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")

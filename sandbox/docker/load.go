@@ -61,17 +61,15 @@ func (r *Runner) send(ctx context.Context, archive io.Reader) error {
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	for words := json.NewDecoder(answer.Body); ; {
+	defer answer.Close()
+	for words := json.NewDecoder(answer); ; {
 		var word struct{ Error string }
 		err := words.Decode(&word)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case err != nil && answer.JSON:
+		case err != nil:
 			return fmt.Errorf("reading the engine's answer: %w", err)
-		case err != nil: // the answer is plain text
-			return nil
 		case word.Error != "":
 			return errors.New(word.Error)
 		}

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/docker/docker/api/types/image"
+	"github.com/moby/moby/api/types/image"
 	"github.com/opencontainers/go-digest"
 
 	"gavel/internal/base/caches"
@@ -143,8 +143,7 @@ func (e *manifestEngine) one(w http.ResponseWriter, r *http.Request) {
 
 func smallImage(t *testing.T, word string) sandbox.Image {
 	t.Helper()
-	e := sandboxtest.Entry{Content: word}
-	e.Name = "word"
+	e := sandboxtest.Entry{Name: "word", Content: word}
 	return sandboxtest.Image(t, sandboxtest.Archive(t, e))
 }
 

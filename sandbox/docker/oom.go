@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/docker/api/types/events"
-	"github.com/docker/docker/api/types/filters"
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox/oom"
 )
@@ -39,11 +39,11 @@ func (r *Runner) reportsOOM(ctx context.Context, name string) bool {
 	tick := time.NewTicker(oomPoll)
 	defer tick.Stop()
 	for {
-		found, err := r.engine.ContainerInspect(ctx, name)
+		found, err := r.engine.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
 		if err != nil {
 			return false
 		}
-		if found.State.OOMKilled {
+		if found.Container.State.OOMKilled {
 			return true
 		}
 		select {
@@ -58,17 +58,17 @@ func (r *Runner) reportsOOM(ctx context.Context, name string) bool {
 func (r *Runner) diedWithoutKill(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, killCallTimeout)
 	defer cancel()
-	past, ended := r.engine.Events(ctx, events.ListOptions{
+	past := r.engine.Events(ctx, client.EventsListOptions{
 		Since:   "1",
 		Until:   strconv.FormatInt(time.Now().Unix()+1, 10),
-		Filters: filters.NewArgs(filters.Arg("container", id)),
+		Filters: client.Filters{}.Add("container", id),
 	})
 	seen := map[events.Action]bool{}
 	for {
 		select {
-		case event := <-past:
+		case event := <-past.Messages:
 			seen[event.Action] = true
-		case err := <-ended:
+		case err := <-past.Err:
 			return errors.Is(err, io.EOF) && seen[events.ActionDie] && !seen[events.ActionKill]
 		}
 	}

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/docker/docker/api/types"
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/pkg/stdcopy"
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/pkg/stdcopy"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
@@ -29,8 +30,8 @@ type process struct {
 	course    *container.Course
 	oomKills  int64 // oom.MachineKills before the command was sent
 
-	stream  *types.HijackedResponse // nil if not attached
-	drained chan error              // receives the error with which the stream ended, once; nil before sendOrder
+	stream  *client.HijackedResponse // nil if not attached
+	drained chan error               // receives the error with which the stream ended, once; nil before sendOrder
 
 	pid, pidfd int // of a spare's first process; otherwise 0 and -1
 	exited     <-chan engine.WaitResponse
@@ -66,11 +67,15 @@ func (p *process) end() error {
 
 // attach connects to the streams of the created container.
 func (p *process) attach(ctx context.Context) error {
-	stream, err := p.r.attach(ctx, p.container)
+	attached, err := p.r.engine.ContainerAttach(ctx, p.container, client.ContainerAttachOptions{Stream: true, Stdin: true, Stdout: true, Stderr: true})
+	if cerrdefs.IsNotFound(err) || cerrdefs.IsInvalidArgument(err) {
+		// The error is not wrapped, because callers would blame the image or the Spec.
+		return errors.New(err.Error())
+	}
 	if err != nil {
 		return err
 	}
-	p.stream = &stream
+	p.stream = &attached.HijackedResponse
 	return nil
 }
 
@@ -96,32 +101,8 @@ func (p *process) watch(ctx context.Context, until engine.WaitCondition) {
 	p.unwatch = cancel
 	late := time.AfterFunc(callTimeout, cancel)
 	defer late.Stop()
-	p.exited, p.lost = p.r.engine.ContainerWait(watched, p.container, until)
-}
-
-// attach opens the container's streams. The client's own call ignores ctx once it is
-// connected, so attach returns without it if the engine hangs.
-func (r *Runner) attach(ctx context.Context, name string) (types.HijackedResponse, error) {
-	type answer struct {
-		stream types.HijackedResponse
-		err    error
-	}
-	answers := make(chan answer, 1)
-	go func() {
-		stream, err := r.engine.ContainerAttach(ctx, name, engine.AttachOptions{Stream: true, Stdin: true, Stdout: true, Stderr: true})
-		answers <- answer{stream, err}
-	}()
-	select {
-	case a := <-answers:
-		return a.stream, a.err
-	case <-ctx.Done():
-		go func() {
-			if a := <-answers; a.err == nil {
-				a.stream.Close()
-			}
-		}()
-		return types.HijackedResponse{}, ctx.Err()
-	}
+	wait := p.r.engine.ContainerWait(watched, p.container, client.ContainerWaitOptions{Condition: until})
+	p.exited, p.lost = wait.Result, wait.Error
 }
 
 // detach closes the streams, which also ends the container. It waits for the goroutine that
@@ -142,7 +123,7 @@ func (p *process) start(ctx context.Context) error {
 	// has started.
 	starting, cancelStart := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancelStart()
-	err := p.r.engine.ContainerStart(starting, p.container, engine.StartOptions{})
+	_, err := p.r.engine.ContainerStart(starting, p.container, client.ContainerStartOptions{})
 	switch {
 	case err == nil:
 		return nil
@@ -170,11 +151,12 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 	p.course.First = func() (int, bool) {
 		asking, cancel := context.WithTimeout(ctx, time.Second) // the command runs meanwhile
 		defer cancel()
-		found, err := p.r.engine.ContainerInspect(asking, p.container)
-		if err != nil || found.State == nil {
+		found, err := p.r.engine.ContainerInspect(asking, p.container, client.ContainerInspectOptions{})
+		if err != nil || found.Container.State == nil {
 			return 0, false
 		}
-		return found.State.Pid, container.Holds(found.State.Pid, p.id) // the engine may count processes in another namespace
+		pid := found.Container.State.Pid
+		return pid, container.Holds(pid, p.id) // the engine may count processes in another namespace
 	}
 	if err := p.course.Watch(ctx, ended, func() { p.kill(ctx) }); errors.Is(err, container.ErrUndead) {
 		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL; inspect it with docker ps", p.container, container.KillTimeout))
@@ -194,7 +176,7 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 func (p *process) kill(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killCallTimeout)
 	defer cancel()
-	err := p.r.engine.ContainerKill(ctx, p.container, "KILL")
+	_, err := p.r.engine.ContainerKill(ctx, p.container, client.ContainerKillOptions{Signal: "KILL"})
 	if err != nil && (connectionLost(err) || ctx.Err() != nil) {
 		p.stream.Close()
 		container.Kill(p.id, container.KillTimeout)

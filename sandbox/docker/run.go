@@ -6,6 +6,7 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -137,7 +138,11 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 // answer was lost, that container is replaced.
 func (r *Runner) create(ctx context.Context, run string, s sandbox.Spec, facts imageFacts, f files) (string, error) {
 	for {
-		made, err := r.engine.ContainerCreate(ctx, r.containerConfig(run, s, facts), r.hostConfig(run, s, f), nil, nil, containerName(run))
+		made, err := r.engine.ContainerCreate(ctx, client.ContainerCreateOptions{
+			Name:       containerName(run),
+			Config:     r.containerConfig(run, s, facts),
+			HostConfig: r.hostConfig(run, s, f),
+		})
 		if !cerrdefs.IsConflict(err) {
 			return made.ID, err
 		}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	engine "github.com/docker/docker/api/types/container"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -198,7 +198,7 @@ func TestKilledFromOutside(t *testing.T) {
 			t.Errorf("the neighbour ends with %+v, %v", res, err)
 		}
 		for run := range victims {
-			if err := r.engine.ContainerKill(context.Background(), containerName(run), "KILL"); err != nil {
+			if _, err := r.engine.ContainerKill(context.Background(), containerName(run), client.ContainerKillOptions{Signal: "KILL"}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -230,10 +230,10 @@ func TestClosed(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if left, err := r.engine.ContainerList(context.Background(), engine.ListOptions{All: true}); err != nil {
+	if left, err := r.engine.ContainerList(context.Background(), client.ContainerListOptions{All: true}); err != nil {
 		t.Error(err)
 	} else {
-		for _, c := range left {
+		for _, c := range left.Items {
 			if c.Labels[ownerLabel] == r.config.Owner {
 				t.Errorf("container %s outlived Close", c.ID)
 			}

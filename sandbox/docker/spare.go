@@ -8,7 +8,8 @@ import (
 	"syscall"
 
 	cerrdefs "github.com/containerd/errdefs"
-	engine "github.com/docker/docker/api/types/container"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
@@ -109,14 +110,14 @@ func (r *Runner) startAhead(k kind, facts imageFacts) (_ *process, err error) {
 	if err := p.attach(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.engine.ContainerStart(ctx, p.container, engine.StartOptions{}); err != nil {
+	if _, err := r.engine.ContainerStart(ctx, p.container, client.ContainerStartOptions{}); err != nil {
 		return nil, err
 	}
-	found, err := r.engine.ContainerInspect(ctx, p.container)
+	found, err := r.engine.ContainerInspect(ctx, p.container, client.ContainerInspectOptions{})
 	if err != nil {
 		return nil, err
 	}
-	return p, p.openPidfd(found.State.Pid)
+	return p, p.openPidfd(found.Container.State.Pid)
 }
 
 // openPidfd opens a pidfd for the container's first process, so that the runner can check and kill the process without the
@@ -245,14 +246,12 @@ func (s *spare) drop() error {
 
 // dropLater drops a spare that was taken out of Runner.spare, in the background.
 func (r *Runner) dropLater(s *spare) {
-	r.removals.Add(1)
-	go func() {
-		defer r.removals.Done()
+	r.removals.Go(func() {
 		err := s.drop()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.dropErr = errors.Join(r.dropErr, err)
-	}()
+	})
 }
 
 // dropSpare ends the spare, if there is one. Its container is removed in the background.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	engine "github.com/docker/docker/api/types/container"
+	"github.com/moby/moby/client"
 
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
@@ -172,12 +172,12 @@ func TestSpareIsLost(t *testing.T) {
 			}
 		},
 		"killed": func(t *testing.T, r *Runner, sp *process) {
-			if err := r.engine.ContainerKill(ctx, sp.container, "KILL"); err != nil {
+			if _, err := r.engine.ContainerKill(ctx, sp.container, client.ContainerKillOptions{Signal: "KILL"}); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"stopped": func(t *testing.T, r *Runner, sp *process) {
-			if err := r.engine.ContainerStop(ctx, sp.container, engine.StopOptions{}); err != nil {
+			if _, err := r.engine.ContainerStop(ctx, sp.container, client.ContainerStopOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		},

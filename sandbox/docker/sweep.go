@@ -6,9 +6,8 @@ import (
 	"fmt"
 
 	cerrdefs "github.com/containerd/errdefs"
-	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
-	"github.com/docker/docker/api/types/volume"
+	engine "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 
 	"gavel/sandbox/container"
 )
@@ -18,9 +17,7 @@ import (
 // owner removes the container.
 func (r *Runner) discard(run string) {
 	r.slots <- struct{}{}
-	r.removals.Add(1)
-	go func() {
-		defer r.removals.Done()
+	r.removals.Go(func() {
 		defer func() { <-r.slots }()
 		ctx := context.Background()
 		err := r.retry(ctx, "removing a container", func(ctx context.Context) error {
@@ -40,19 +37,19 @@ func (r *Runner) discard(run string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.sweepErr = err
-	}()
+	})
 }
 
 // remove removes a container, dead or alive, with its unnamed volumes, and returns when it
 // is gone.
 func (r *Runner) remove(ctx context.Context, name string) error {
-	err := r.engine.ContainerRemove(ctx, name, engine.RemoveOptions{Force: true, RemoveVolumes: true})
+	_, err := r.engine.ContainerRemove(ctx, name, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 	if cerrdefs.IsConflict(err) { // its removal is under way already
-		gone, failed := r.engine.ContainerWait(ctx, name, engine.WaitConditionRemoved)
+		removal := r.engine.ContainerWait(ctx, name, client.ContainerWaitOptions{Condition: engine.WaitConditionRemoved})
 		select {
-		case <-gone:
+		case <-removal.Result:
 			return nil
-		case err = <-failed:
+		case err = <-removal.Error:
 		}
 	}
 	if err == nil || cerrdefs.IsNotFound(err) {
@@ -66,26 +63,26 @@ func (r *Runner) remove(ctx context.Context, name string) error {
 func (r *Runner) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	mine := filters.NewArgs(filters.Arg("label", ownerLabel+"="+r.config.Owner))
-	containers, err := r.engine.ContainerList(ctx, engine.ListOptions{All: true, Filters: mine})
+	mine := client.Filters{}.Add("label", ownerLabel+"="+r.config.Owner)
+	containers, err := r.engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: mine})
 	if err != nil {
 		return fmt.Errorf("listing containers: %w", err)
 	}
 	var errs []error
-	for _, c := range containers {
+	for _, c := range containers.Items {
 		if !r.belongsToCurrentRun(c.Labels) {
 			errs = append(errs, r.remove(ctx, c.ID))
 		}
 	}
-	volumes, err := r.engine.VolumeList(ctx, volume.ListOptions{Filters: mine})
+	volumes, err := r.engine.VolumeList(ctx, client.VolumeListOptions{Filters: mine})
 	if err != nil {
 		return errors.Join(append(errs, fmt.Errorf("listing volumes: %w", err))...)
 	}
-	for _, v := range volumes.Volumes {
+	for _, v := range volumes.Items {
 		if r.belongsToCurrentRun(v.Labels) {
 			continue
 		}
-		if err := r.engine.VolumeRemove(ctx, v.Name, false); err != nil && !cerrdefs.IsNotFound(err) {
+		if _, err := r.engine.VolumeRemove(ctx, v.Name, client.VolumeRemoveOptions{}); err != nil && !cerrdefs.IsNotFound(err) {
 			errs = append(errs, fmt.Errorf("removing volume %s: %w", v.Name, err))
 		}
 	}

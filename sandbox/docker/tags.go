@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/docker/api/types/image"
+	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/client"
 )
 
 // tagPrefix begins the tags of the images that runners have loaded. A tag consists of "gavel-image/", a hash of the
@@ -38,8 +39,9 @@ func nameOfTag(tag string) string {
 
 // list returns all images of the engine.
 func (r *Runner) list(ctx context.Context) (all []image.Summary, err error) {
-	err = r.retry(ctx, "listing images", func(ctx context.Context) (err error) {
-		all, err = r.engine.ImageList(ctx, image.ListOptions{})
+	err = r.retry(ctx, "listing images", func(ctx context.Context) error {
+		listed, err := r.engine.ImageList(ctx, client.ImageListOptions{})
+		all = listed.Items
 		return err
 	})
 	return all, err

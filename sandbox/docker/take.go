@@ -11,7 +11,8 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/image"
+	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/client"
 
 	"gavel/internal/base/hostos"
 	"gavel/sandbox"
@@ -67,7 +68,7 @@ func (r *Runner) tagIfLoaded(ctx context.Context, name string) (bool, error) {
 		return false, nil
 	}
 	err = r.retry(ctx, "tagging image "+name, func(ctx context.Context) error {
-		if err := r.engine.ImageTag(ctx, all[i].ID, r.tag(name)); err != nil {
+		if _, err := r.engine.ImageTag(ctx, client.ImageTagOptions{Source: all[i].ID, Target: r.tag(name)}); err != nil {
 			return err
 		}
 		return r.untag(ctx, orphan)
@@ -100,7 +101,7 @@ func (r *Runner) add(ctx context.Context, name string, img sandbox.Image) error 
 }
 
 func (r *Runner) untag(ctx context.Context, tag string) error {
-	_, err := r.engine.ImageRemove(ctx, tag, image.RemoveOptions{})
+	_, err := r.engine.ImageRemove(ctx, tag, client.ImageRemoveOptions{})
 	if cerrdefs.IsNotFound(err) {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/image"
+	"github.com/moby/moby/client"
 
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/sandboxtest"
@@ -24,10 +24,8 @@ import (
 // unique returns an image that no engine has yet.
 func unique(t *testing.T, word string) sandbox.Image {
 	t.Helper()
-	e := sandboxtest.Entry{Content: word + "\n"}
-	e.Name = "of-this-test"
-	f := sandboxtest.Entry{Content: container.NewRunID()}
-	f.Name = "only-here"
+	e := sandboxtest.Entry{Name: "of-this-test", Content: word + "\n"}
+	f := sandboxtest.Entry{Name: "only-here", Content: container.NewRunID()}
 	return containertest.Busybox(t, e, f)
 }
 
@@ -273,9 +271,12 @@ func TestTakingAnImageThatWasThereAlready(t *testing.T) {
 			if _, err := person.load(t.Context(), img, tag); err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { person.engine.ImageRemove(context.Background(), img.Root(), image.RemoveOptions{Force: true}) })
+			t.Cleanup(func() {
+				person.engine.ImageRemove(context.Background(), img.Root(), client.ImageRemoveOptions{Force: true})
+			})
 			if !tagged { // the tag moves to another image
-				if err := errors.Join(person.engine.ImageTag(t.Context(), busybox, tag), person.untag(t.Context(), tag)); err != nil {
+				_, err := person.engine.ImageTag(t.Context(), client.ImageTagOptions{Source: busybox, Target: tag})
+				if err := errors.Join(err, person.untag(t.Context(), tag)); err != nil {
 					t.Fatal(err)
 				}
 			}

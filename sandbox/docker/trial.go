@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/moby/moby/client"
 	"github.com/opencontainers/go-digest"
 
 	"gavel/internal/base/retry"
@@ -30,7 +31,7 @@ func (r *Runner) Ping(ctx context.Context) error {
 
 // pingEngine returns an error if the engine does not answer.
 func (r *Runner) pingEngine(ctx context.Context) error {
-	if _, err := r.engine.Ping(ctx); err != nil {
+	if _, err := r.engine.Ping(ctx, client.PingOptions{}); err != nil {
 		return container.Unavailable(r.unreachableError(err))
 	}
 	return nil

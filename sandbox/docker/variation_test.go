@@ -3,6 +3,7 @@
 package docker
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -83,5 +84,33 @@ func TestConfigOfAnImageInTheEngineHasNoEffect(t *testing.T) {
 				t.Errorf("the build sees %q, want %q", got, want)
 			}
 		})
+	}
+}
+
+// A container inherits the exposed ports of its image. The runner must still be able to inspect it, as it does with a spare.
+func TestListedImageThatExposesARangeOfPorts(t *testing.T) {
+	img, tag := withVolumes(t, unique(t, "ports")), "gavel-test:"+container.NewRunID()
+	img.Config = bytes.Replace(img.Config, []byte(`"Volumes":{}`), []byte(`"ExposedPorts":{"8000-8010/tcp":{}}`), 1)
+	r := newRunner(t, func(c *Config) { c.DropImages, c.Images = true, img.Root() })
+	closing(t, r)
+	if _, err := r.load(t.Context(), img, tag); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		noLeftovers(t, r)
+		if err := r.untag(t.Context(), tag); err != nil {
+			t.Error(err)
+		}
+	}()
+	s, log := shell(t, img.Root(), "echo ran")
+	if res := mustRun(t, r, s); res.Status != sandbox.Exited || log.String() != "ran\n" {
+		t.Errorf("%+v, log %q", res, log)
+	}
+	if r.spare == nil {
+		t.Fatal("no spare is made")
+	}
+	<-r.spare.made
+	if r.spare.process == nil {
+		t.Error("the spare has failed")
 	}
 }

@@ -3,7 +3,7 @@ package docker
 import (
 	"context"
 
-	engine "github.com/docker/docker/api/types/container"
+	"github.com/moby/moby/client"
 )
 
 // These are the CPU shares of a low-priority container and of a normal one. The engine owns the cgroups, so the shares
@@ -21,12 +21,12 @@ func (p *process) raiseAfter(until context.Context) (stop func() bool) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(until), callTimeout)
 		defer cancel()
 		// If this fails, the container has ended, or goes on at the low priority.
-		is, err := p.r.engine.ContainerInspect(ctx, name)
-		if err != nil || is.HostConfig == nil {
+		is, err := p.r.engine.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+		if err != nil || is.Container.HostConfig == nil {
 			return
 		}
-		limits := is.HostConfig.Resources // all are named again, because crun takes a missing limit for 0
+		limits := is.Container.HostConfig.Resources // all are named again, because crun takes a missing limit for 0
 		limits.CPUShares = usualShares
-		_, _ = p.r.engine.ContainerUpdate(ctx, name, engine.UpdateConfig{Resources: limits})
+		_, _ = p.r.engine.ContainerUpdate(ctx, name, client.ContainerUpdateOptions{Resources: &limits})
 	})
 }

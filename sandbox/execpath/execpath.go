@@ -20,7 +20,7 @@ func Find(name string, env []string) (string, error) {
 		return name, nil
 	}
 	var blocked error
-	for _, dir := range strings.Split(pathOf(env), ":") {
+	for dir := range strings.SplitSeq(pathOf(env), ":") {
 		if dir == "" {
 			dir = "."
 		}

@@ -11,12 +11,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/sandbox/rootfs"
 )
 
@@ -27,8 +27,8 @@ type bootstrap struct {
 }
 
 var (
-	suiteName   = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
-	packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]*(:[a-z0-9]+)?$`)
+	suiteName   = lazyregexp.New(`^[a-z0-9][a-z0-9.-]*$`)
+	packageName = lazyregexp.New(`^[a-z0-9][a-z0-9+.-]*(:[a-z0-9]+)?$`)
 )
 
 // parseBootstrap reads SUITE?include=a,b&variant=V&mirror=URL.
@@ -264,7 +264,7 @@ func removeMachineSpecific(dir string) error {
 
 // changedOn matches the first three fields of a line in shadow(5): the account's name, its password, and the day of the
 // last password change.
-var changedOn = regexp.MustCompile(`(?m)^([^:\n]*:[^:\n]*:)[0-9]+:`)
+var changedOn = lazyregexp.New(`(?m)^([^:\n]*:[^:\n]*:)[0-9]+:`)
 
 // clearPasswordDates removes the day of the last password change from all accounts. Their passwords then never expire.
 func clearPasswordDates(root *os.Root) error {

@@ -110,8 +110,7 @@ func indexTarball(ctx context.Context, f *os.File) (*tarball, error) {
 		if err == io.EOF {
 			return t, nil
 		}
-		var broken *fs.PathError
-		if errors.As(err, &broken) {
+		if _, ok := errors.AsType[*fs.PathError](err); ok {
 			return nil, err
 		}
 		if err != nil {

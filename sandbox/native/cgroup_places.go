@@ -31,7 +31,7 @@ func findCgroups(mountinfo, self string) ([]cgroupPlaces, error) {
 		if len(f) != 3 {
 			continue
 		}
-		for _, c := range strings.Split(f[1], ",") {
+		for c := range strings.SplitSeq(f[1], ",") {
 			own[c] = f[2]
 		}
 	}
@@ -52,7 +52,7 @@ func findCgroups(mountinfo, self string) ([]cgroupPlaces, error) {
 				found = append(found, cgroupPlaces{unified: true, dirs: map[string]string{"": dir}})
 			}
 		case "cgroup":
-			for _, c := range strings.Split(b[2], ",") {
+			for c := range strings.SplitSeq(b[2], ",") {
 				if slices.Contains(controllers, c) && v1.dirs[c] == "" {
 					v1.dirs[c] = groupDir(point, root, own[c])
 				}
@@ -262,7 +262,7 @@ func sweepGroup(dir string) error {
 		if kill := filepath.Join(child, "cgroup.kill"); exists(kill) {
 			failures = append(failures, writeControl(kill, "1")) // kills all at once, including those that are started meanwhile
 		} else if b, err := os.ReadFile(filepath.Join(child, "cgroup.procs")); err == nil {
-			for _, field := range strings.Fields(string(b)) {
+			for field := range strings.FieldsSeq(string(b)) {
 				if pid, err := strconv.Atoi(field); err == nil && pid > 1 {
 					_ = unix.Kill(pid, unix.SIGKILL) // it may have ended already
 				}

@@ -37,7 +37,7 @@ func busyboxImage(t testing.TB) sandbox.Image {
 		{Header: tar.Header{Name: "usr/bin", Typeflag: tar.TypeDir}},
 		{Header: tar.Header{Name: "usr/bin/env", Typeflag: tar.TypeSymlink, Linkname: "../../bin/busybox"}},
 	}
-	for _, name := range strings.Fields(string(applets)) {
+	for name := range strings.FieldsSeq(string(applets)) {
 		if name != "busybox" {
 			entries = append(entries, sandboxtest.Entry{Header: tar.Header{Name: "bin/" + name, Typeflag: tar.TypeSymlink, Linkname: "busybox"}})
 		}

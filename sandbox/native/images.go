@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
 )
@@ -20,7 +19,7 @@ func (r *Runner) openImages() error {
 	if r.ranged {
 		opts.Shift = IDBase
 	} else {
-		r.notes = append(r.notes, sandboxnote.OneUser)
+		r.notes = append(r.notes, sandbox.NoteOneUser)
 	}
 	store, err := rootfs.OpenStore(r.config.ImageDir, r.config.ImageBytes, opts)
 	if err != nil {

@@ -209,7 +209,7 @@ func TestInsideImage(t *testing.T) {
 			t.Errorf("%s: %q %v", name, b, err)
 		}
 	}
-	for _, pair := range strings.Fields(os.Getenv(ownersInside)) {
+	for pair := range strings.FieldsSeq(os.Getenv(ownersInside)) {
 		name, want, _ := strings.Cut(pair, "=")
 		var st unix.Stat_t
 		if err := unix.Lstat(name, &st); err != nil || fmt.Sprint(st.Uid) != want || st.Uid != st.Gid {

@@ -22,7 +22,6 @@ import (
 
 	"gavel/internal/base/caches"
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/cpupriority"
 	"gavel/sandbox/cpus"
@@ -115,10 +114,10 @@ func (r *Runner) open(ctx context.Context, binary []byte) error {
 		return unavailable(err)
 	}
 	if len(binary) == 0 {
-		r.notes = append(r.notes, sandboxnote.SlowStart)
+		r.notes = append(r.notes, sandbox.NoteSlowStart)
 	}
 	if r.copies = !tmpfsKeepsAttributes(); r.copies {
-		r.notes = append(r.notes, sandboxnote.InputsCopied)
+		r.notes = append(r.notes, sandbox.NoteInputsCopied)
 	}
 	if err := sweep(r.config.ScratchDir); err != nil {
 		r.notes = append(r.notes, "files of a worker that was killed could not be removed: "+err.Error())

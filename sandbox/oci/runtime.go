@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"gavel/internal/base/sandboxnote"
+	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/timerslack"
 )
@@ -59,9 +59,9 @@ func findRuntime(ctx context.Context, name, state string) (runtime, error) {
 
 // notes returns the remarks about this runtime that a worker shows at startup.
 func (rt runtime) notes(swap bool) []string {
-	notes := []string{sandboxnote.Runtime(rt.path, rt.version)}
+	notes := []string{sandbox.RuntimeNote(rt.path, rt.version)}
 	if strings.Contains(rt.version, "runsc") {
-		notes = append(notes, sandboxnote.OwnKernel)
+		notes = append(notes, sandbox.NoteOwnKernel)
 	}
 	if !swap {
 		notes = append(notes, "the kernel cannot limit swap: commands may use swap beyond their memory limit")

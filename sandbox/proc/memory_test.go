@@ -99,7 +99,7 @@ func start(t *testing.T, words string) (pids []int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		pid, _ := strconv.Atoi(word)
 		pids = append(pids, pid)
 	}

@@ -5,11 +5,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
+
+	"gavel/internal/base/lazyregexp"
 )
 
-var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
+var payloadStart = lazyregexp.New(`"payload"\s*:\s*"`)
 
 // cutPayload splits a large bundle into its base64 payload and the frame, which is everything else. A small bundle is returned
 // whole as the frame. The split keeps large untrusted input away from protojson, which needs up to 100 times its input size in

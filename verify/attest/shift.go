@@ -3,11 +3,11 @@ package attest
 import (
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/build"
 )
 
@@ -59,7 +59,7 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	return ""
 }
 
-var endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
+var endsLines = lazyregexp.New(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
 
 // RowOf returns the index (row) of the action that produced the named file, in a build with many actions. For example,
 // "outputs/0007/app" comes from action 7.

@@ -238,15 +238,38 @@ func parseAnyStatement(payload []byte) (*parsedStatement, error) {
 
 // FirstSubject returns the SHA-256 of the first file that a bundle is about. It checks no signature.
 func FirstSubject(bundleJSON []byte) (digest [32]byte, err error) {
+	st, err := unverifiedStatement(bundleJSON)
+	if err != nil {
+		return digest, err
+	}
+	return st.firstSubject()
+}
+
+// SubjectNames returns the names of the files that a bundle is about, by their SHA-256 in hex. For each file they are
+// the Report.Subjects of VerifyBundle. It checks no signature.
+func SubjectNames(bundleJSON []byte) (map[string][]string, error) {
+	st, err := unverifiedStatement(bundleJSON)
+	if err != nil {
+		return nil, err
+	}
+	names := map[string][]string{}
+	for _, s := range st.statement.Subject {
+		sum := s.GetDigest()["sha256"]
+		names[sum] = append(names[sum], s.GetName())
+	}
+	return names, nil
+}
+
+func unverifiedStatement(bundleJSON []byte) (*parsedStatement, error) {
 	b, err := parseBundle(bundleJSON)
 	if err != nil {
-		return digest, fmt.Errorf("%w: %w", ErrBundle, err)
+		return nil, fmt.Errorf("%w: %w", ErrBundle, err)
 	}
 	st, err := parseStatement(b.GetDsseEnvelope().Payload)
 	if err != nil {
-		return digest, fmt.Errorf("%w: %w", ErrStatement, err)
+		return nil, fmt.Errorf("%w: %w", ErrStatement, err)
 	}
-	return st.firstSubject()
+	return st, nil
 }
 
 func (st *parsedStatement) firstSubject() (digest [32]byte, _ error) {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // nameMarks maps the names that occur in dates to the marker bytes that replace them. Names are in lower case, except
@@ -28,7 +30,7 @@ var nameMarks = marks(map[byte]string{
 func marks(of map[byte]string) map[string]byte {
 	out := make(map[string]byte)
 	for mark, names := range of {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			out[name] = mark
 		}
 	}
@@ -99,13 +101,13 @@ func startsDate(text string, at int) bool {
 }
 
 // findDates returns all matches of a date pattern in a text. The pattern must be anchored at its start.
-func findDates(pattern lazyRegexp, text string) (out [][]int) {
+func findDates(pattern *lazyregexp.Regexp, text string) (out [][]int) {
 	text = markDateNames(text)
 	for at := 0; at < len(text); at++ {
 		if !startsDate(text, at) {
 			continue
 		}
-		if found := pattern().FindStringIndex(text[at:min(len(text), at+maxDateBytes)]); found != nil && found[1] > 0 {
+		if found := pattern.FindStringIndex(text[at:min(len(text), at+maxDateBytes)]); found != nil && found[1] > 0 {
 			out = append(out, []int{at, at + found[1]})
 			at += found[1] - 1
 		}

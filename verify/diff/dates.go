@@ -2,6 +2,8 @@ package diff
 
 import (
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // These are parts of the regular expressions for dates. They match the output of markDateNames, in which each byte of a
@@ -53,7 +55,7 @@ var (
 
 // anchored returns the regular expression, anchored at the start of the text. startsDate finds the positions at which
 // to try it.
-func anchored(text string) lazyRegexp { return lazy(`^(?:` + text + `)`) }
+func anchored(text string) *lazyregexp.Regexp { return lazyregexp.New(`^(?:` + text + `)`) }
 
 // dateMasks are the masks that find dates and times. A date with a time of day counts as one match.
 var dateMasks = spelledMasks([]mask{
@@ -78,12 +80,12 @@ func spelledMasks(of []mask) []mask {
 
 // Words that distinguish dates from amounts that look alike.
 var (
-	dateWord   = lazy(`(?i)(?:\b(?:version|ver|dated?|built|build|snapshot|release|rev|nightly|stamp|generated|updated|made|created|compiled|modified|packed|printed|of|on|at)[\s:=._"'-]*|[0-9A-Za-z][-_.+~]|[a-z]*[g-z][a-z]*)$`)
-	timeWord   = lazy(`(?i)(?:\b(?:at|time|built|made|started|finished|updated|generated|created|um|since)[\s:="'(\[]*)$`)
-	amountWord = lazy(`(?i)(?:\b|_)(?:pass|passw(?:or)?d|pin|phone|tel|fax|account|serial|total|price|credits?|amount|sum|balance|size|bytes|count|id)\b`)
-	tookWord   = lazy(`(?i)\b(?:took|taken|elapsed|duration|finished|completed|done|built|passed|real|user|sys)\b|\bin $`)
-	waitWord   = lazy(`(?i)(?:\b|_)(?:time-?out|sleep|interval|delay|ttl|deadline|wait|period|limit|expir\w*|retry|age)(?:\b|_)`)
-	rightsWord = lazy(`(?i)(?:copyright|©|\(c\)|&copy;)[\s0-9,–-]*$`)
+	dateWord   = lazyregexp.New(`(?i)(?:\b(?:version|ver|dated?|built|build|snapshot|release|rev|nightly|stamp|generated|updated|made|created|compiled|modified|packed|printed|of|on|at)[\s:=._"'-]*|[0-9A-Za-z][-_.+~]|[a-z]*[g-z][a-z]*)$`)
+	timeWord   = lazyregexp.New(`(?i)(?:\b(?:at|time|built|made|started|finished|updated|generated|created|um|since)[\s:="'(\[]*)$`)
+	amountWord = lazyregexp.New(`(?i)(?:\b|_)(?:pass|passw(?:or)?d|pin|phone|tel|fax|account|serial|total|price|credits?|amount|sum|balance|size|bytes|count|id)\b`)
+	tookWord   = lazyregexp.New(`(?i)\b(?:took|taken|elapsed|duration|finished|completed|done|built|passed|real|user|sys)\b|\bin $`)
+	waitWord   = lazyregexp.New(`(?i)(?:\b|_)(?:time-?out|sleep|interval|delay|ttl|deadline|wait|period|limit|expir\w*|retry|age)(?:\b|_)`)
+	rightsWord = lazyregexp.New(`(?i)(?:copyright|©|\(c\)|&copy;)[\s0-9,–-]*$`)
 )
 
 // endsThere reports whether the matched number ends with the match, and is not the start of a longer number.
@@ -103,39 +105,39 @@ func dateAlone(before, found, after string) bool {
 // dateInDigits reports whether eight digits are likely to be a date, judging by their context. Phone numbers and
 // passwords look the same.
 func dateInDigits(before, found, after string) bool {
-	if after != "" && wordByte(after[0]) && !strings.ContainsAny(after[:1], "_-.") || amountWord().MatchString(before) {
+	if after != "" && wordByte(after[0]) && !strings.ContainsAny(after[:1], "_-.") || amountWord.MatchString(before) {
 		return false
 	}
-	return len(found) > 8 && !hexBefore().MatchString(before) || before == "" && after == "" || dateWord().MatchString(before)
+	return len(found) > 8 && !hexBefore.MatchString(before) || before == "" && after == "" || dateWord.MatchString(before)
 }
 
 // hexBefore matches the beginning of a hexadecimal number.
-var hexBefore = lazy(`(?i)(?:^|[^0-9a-z])[0-9a-f]*[a-f]$`)
+var hexBefore = lazyregexp.New(`(?i)(?:^|[^0-9a-z])[0-9a-f]*[a-f]$`)
 
 // shortDate reports whether a matched date with a two-digit year is plausible. It is if a time follows, if a preceding
 // word marks it as a date, or if it has no other interpretation.
 func shortDate(before, found, after string) bool {
 	return max(strings.Count(found, "/"), strings.Count(found, "."), strings.Count(found, "-")) == 2 && endsThere(before, found, after) &&
-		(timeWord().MatchString(before) || dateNamed().MatchString(before) || timeAfter().MatchString(after) ||
-			americanOrNot().MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
+		(timeWord.MatchString(before) || dateNamed.MatchString(before) || timeAfter.MatchString(after) ||
+			americanOrNot.MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
 }
 
 // dayOfYear reports whether a year followed by three digits is an ordinal date, rather than a serial number. It accepts
 // three forms: a match that includes a time of day; a match after a word that names a date; and a match with a dash
 // that is the entire text.
 func dayOfYear(before, found, after string) bool {
-	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord().MatchString(before) {
+	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord.MatchString(before) {
 		return false
 	}
-	return strings.Contains(found, "T") || strings.Contains(found, "-") && before == "" && after == "" || dateNamed().MatchString(before)
+	return strings.Contains(found, "T") || strings.Contains(found, "-") && before == "" && after == "" || dateNamed.MatchString(before)
 }
 
 var (
 	// americanOrNot matches MM/DD/YY and DD/MM/YY if the day is above 12, so that it cannot be a month. The year must be
 	// between 2000 and 2039.
-	americanOrNot = lazy(`^(?:(?:0[1-9]|1[0-2])/(?:1[3-9]|2[0-9]|3[01])|(?:1[3-9]|2[0-9]|3[01])/(?:0[1-9]|1[0-2]))/[0-3][0-9]$`)
-	dateNamed     = lazy(`(?i)\b(?:dated?|on|datum|built|build|made|created|compiled|modified|generated|updated)[\s:="'(\[]*$`)
-	timeAfter     = lazy(`^,? [0-9]{1,2}:[0-5][0-9]`)
+	americanOrNot = lazyregexp.New(`^(?:(?:0[1-9]|1[0-2])/(?:1[3-9]|2[0-9]|3[01])|(?:1[3-9]|2[0-9]|3[01])/(?:0[1-9]|1[0-2]))/[0-3][0-9]$`)
+	dateNamed     = lazyregexp.New(`(?i)\b(?:dated?|on|datum|built|build|made|created|compiled|modified|generated|updated)[\s:="'(\[]*$`)
+	timeAfter     = lazyregexp.New(`^,? [0-9]{1,2}:[0-5][0-9]`)
 )
 
 // timeOfDay reports whether a match is a time of day. It rejects parts of MAC and IPv6 addresses, and positions in a
@@ -147,21 +149,21 @@ func timeOfDay(before, found, after string) bool {
 	if before != "" && wordByte(before[len(before)-1]) && !strings.HasSuffix(before, "_") && !strings.HasSuffix(before, "-") {
 		return strings.HasSuffix(before, "T")
 	}
-	return strings.Count(found, ":") == 2 || strings.ContainsAny(found, "mM") || timeWord().MatchString(before)
+	return strings.Count(found, ":") == 2 || strings.ContainsAny(found, "mM") || timeWord.MatchString(before)
 }
 
 // copyrightYear reports whether a year follows a copyright mark.
 func copyrightYear(before, found, after string) bool {
-	return endsThere(before, found, after) && rightsWord().MatchString(before)
+	return endsThere(before, found, after) && rightsWord.MatchString(before)
 }
 
 func noAmount(before, found, after string) bool {
 	return endsThere(before, found, after) && (after == "" || !wordByte(after[0]) || strings.ContainsAny(after[:1], "_-.")) &&
-		!hexBefore().MatchString(before) && !amountWord().MatchString(before) && !amountWord().MatchString(after)
+		!hexBefore.MatchString(before) && !amountWord.MatchString(before) && !amountWord.MatchString(after)
 }
 
 // tookTime reports whether a matched duration looks like a measurement, and not like a configured value such as a
 // timeout.
 func tookTime(before, found, _ string) bool {
-	return !waitWord().MatchString(before) && (strings.ContainsAny(found, ".,") || tookWord().MatchString(before))
+	return !waitWord.MatchString(before) && (strings.ContainsAny(found, ".,") || tookWord.MatchString(before))
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -59,9 +60,7 @@ func debuggedIn(dir string, names ...string) debugged {
 // with is d with another content of a section.
 func (d debugged) with(section string, change func([]byte) []byte) debugged {
 	out := make(debugged)
-	for name, content := range d {
-		out[name] = content
-	}
+	maps.Copy(out, d)
 	out[section] = change(bytes.Clone(out[section]))
 	return out
 }

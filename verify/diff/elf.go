@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 const sectionKind = "ELF section"
@@ -136,7 +138,7 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 		return m
 	}
 	m.means, m.note = sectionMeans(m.name)
-	m.table = linkerTable().MatchString(m.name)
+	m.table = linkerTable.MatchString(m.name)
 	if of, ok := strings.CutPrefix(m.name, ".rela."); ok && m.layout == "" && !strings.HasPrefix(of, "debug_") {
 		m.layout = "of " + of // it changes loaded content when the file is linked
 	}
@@ -169,7 +171,7 @@ func packing(f elf.SectionFlag) string {
 }
 
 // linkerTable matches the names of sections that compilers and linkers fill with references to other sections.
-var linkerTable = lazy(`^\.(?:rela?(?:\..*)?|symtab.*|strtab|shstrtab|dynsym|dynstr|dynamic|(?:pre)?init_array.*|fini_array.*|gnu\.hash|hash|gnu\.version.*|got.*|eh_frame.*|z?debug_.*)$`)
+var linkerTable = lazyregexp.New(`^\.(?:rela?(?:\..*)?|symtab.*|strtab|shstrtab|dynsym|dynstr|dynamic|(?:pre)?init_array.*|fini_array.*|gnu\.hash|hash|gnu\.version.*|got.*|eh_frame.*|z?debug_.*)$`)
 
 // sectionMeans returns the cause and an explanation for a difference in an ELF section with a known purpose, such as a
 // build id. For other sections it returns empty strings.

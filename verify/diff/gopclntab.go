@@ -123,9 +123,13 @@ func (r *roots) compareGoUnits(b, names *pairReader) error {
 // compareGoModule compares the runtime.moduledata of two Go programs. A word may differ only if it is the address of
 // data that moved, or the length of the file names.
 func (t *goTable) compareGoModule(b *pairReader, word int, moved moves) error {
+	return b.compareWords(word, func(p, q uint64) bool { return [2]uint64{p, q} == t.names || moved.equivalent(p, q) })
+}
+
+// compareWords reads both sides to their end, and demands that each pair of words is equivalent.
+func (b *pairReader) compareWords(word int, equivalent func(p, q uint64) bool) error {
 	for !b.done() && len(b.x)-b.i >= word {
-		p, q := b.numberPair(word)
-		if [2]uint64{p, q} != t.names && !moved.equivalent(p, q) {
+		if !equivalent(b.numberPair(word)) {
 			b.fail(false)
 		}
 	}

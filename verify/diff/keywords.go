@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // keywords lists words, such as "host" or "user", that reveal the meaning of the value after them, with the cause to
@@ -11,35 +13,35 @@ import (
 var keywords = []struct {
 	cause Cause
 	note  string
-	key   lazyRegexp
+	key   *lazyregexp.Regexp
 }{
-	{HostName, "by the word before it", lazy(`(?i)\b(?:host|host[-_ ]?name|build[-_ ]?host|node[-_ ]?name|machine[-_ ]?name|computer[-_ ]?name|built[-_ ]?on|uname)\b`)},
-	{Owner, "by the word before it", lazy(`(?i)\b(?:user|user[-_ ]?name|log[-_ ]?name|build[-_ ]?user|built[-_ ]?by|builder|owner|uid|gid)\b`)},
-	{Parallelism, "by the word before it", lazy(`(?i)\b(?:jobs|nproc|ncpus?|cpus?|cores|n?threads|workers|shards|gomaxprocs|parallel(?:ism)?)\b|(?:^|\s)-j\b`)},
-	{Locale, "by the word before it", lazy(`\b(?:LANG|LANGUAGE|LC_[A-Z]+|locale|charset|collation)\b`)},
-	{Timestamp, "by the word before it", lazy(`(?i)\b(?:time[-_ ]?stamp|build[-_ ]?(?:time|date)|mtime|SOURCE_DATE_EPOCH|TZ|timezone|time zone)\b`)},
-	{Permission, "by the word before it", lazy(`(?i)\b(?:umask|permissions?)\b`)},
-	{Toolchain, "by the word before it", lazy(`(?i)\b(?:GCC|clang|rustc|javac|Created-By|Build-Jdk(?:-Spec)?|GNU (?:C|AS|ld)\b|-trimpath|-ldflags|-gcflags|-buildmode|CGO_[A-Z]+|GOAMD64|GOARCH|GOOS|compiler|toolchain)\b|^go\s+go1\.`)},
-	{BuildID, "by the word before it", lazy(`(?i)\bbuild[-_ ]?id\b`)},
-	{Random, "by the word before it", lazy(`(?i)\b(?:uuid|guid|nonce|salt|seed|random)\b`)},
-	{Random, "a number that the kernel chose", lazy(`(?i)\b(?:pid|process id|thread id|tid)\b`)},
+	{HostName, "by the word before it", lazyregexp.New(`(?i)\b(?:host|host[-_ ]?name|build[-_ ]?host|node[-_ ]?name|machine[-_ ]?name|computer[-_ ]?name|built[-_ ]?on|uname)\b`)},
+	{Owner, "by the word before it", lazyregexp.New(`(?i)\b(?:user|user[-_ ]?name|log[-_ ]?name|build[-_ ]?user|built[-_ ]?by|builder|owner|uid|gid)\b`)},
+	{Parallelism, "by the word before it", lazyregexp.New(`(?i)\b(?:jobs|nproc|ncpus?|cpus?|cores|n?threads|workers|shards|gomaxprocs|parallel(?:ism)?)\b|(?:^|\s)-j\b`)},
+	{Locale, "by the word before it", lazyregexp.New(`\b(?:LANG|LANGUAGE|LC_[A-Z]+|locale|charset|collation)\b`)},
+	{Timestamp, "by the word before it", lazyregexp.New(`(?i)\b(?:time[-_ ]?stamp|build[-_ ]?(?:time|date)|mtime|SOURCE_DATE_EPOCH|TZ|timezone|time zone)\b`)},
+	{Permission, "by the word before it", lazyregexp.New(`(?i)\b(?:umask|permissions?)\b`)},
+	{Toolchain, "by the word before it", lazyregexp.New(`(?i)\b(?:GCC|clang|rustc|javac|Created-By|Build-Jdk(?:-Spec)?|GNU (?:C|AS|ld)\b|-trimpath|-ldflags|-gcflags|-buildmode|CGO_[A-Z]+|GOAMD64|GOARCH|GOOS|compiler|toolchain)\b|^go\s+go1\.`)},
+	{BuildID, "by the word before it", lazyregexp.New(`(?i)\bbuild[-_ ]?id\b`)},
+	{Random, "by the word before it", lazyregexp.New(`(?i)\b(?:uuid|guid|nonce|salt|seed|random)\b`)},
+	{Random, "a number that the kernel chose", lazyregexp.New(`(?i)\b(?:pid|process id|thread id|tid)\b`)},
 }
 
 // comparison matches the operators with which shells and programs compare.
-var comparison = lazy(`(?:^|\s)-(?:eq|ne|[lg][te])\b|[=!<>]=|[<>]`)
+var comparison = lazyregexp.New(`(?:^|\s)-(?:eq|ne|[lg][te])\b|[=!<>]=|[<>]`)
 
 // causeByKeyword finds the cause of a difference of a few words from the keyword before them. For example, "host: a" and "host:
 // b" differ in a host name.
 func (s *session) causeByKeyword(a, b string) (Cause, string, bool) {
 	prefix, x, y := differingWords(a, b)
 	for _, k := range keywords {
-		at := k.key().FindAllStringIndex(prefix, -1)
+		at := k.key.FindAllStringIndex(prefix, -1)
 		if len(at) == 0 || k.cause == Parallelism && !areShortNumbers(x, y) {
 			continue
 		}
 		last := at[len(at)-1]
 		between := prefix[last[1]:]
-		if k.cause != Toolchain && k.cause != Timestamp && strings.ContainsAny(strings.TrimSpace(x)+strings.TrimSpace(y), " \t;|&") || comparison().MatchString(between) {
+		if k.cause != Toolchain && k.cause != Timestamp && strings.ContainsAny(strings.TrimSpace(x)+strings.TrimSpace(y), " \t;|&") || comparison.MatchString(between) {
 			continue // the value of a key is one word, and a comparison is not a value
 		}
 		if k.note == "by the word before it" && k.cause == Random && (len(x) < 6 || causeIfRandom(x, y) == "") {
@@ -51,7 +53,7 @@ func (s *session) causeByKeyword(a, b string) (Cause, string, bool) {
 			return k.cause, k.note, true
 		}
 	}
-	if jobsFlag().MatchString(x) && jobsFlag().MatchString(y) {
+	if jobsFlag.MatchString(x) && jobsFlag.MatchString(y) {
 		return Parallelism, "a flag for a number of jobs", true
 	}
 	return "", "", false
@@ -80,7 +82,7 @@ func wordByte(c byte) bool {
 	return c == '_' || c == '-' || c == '.' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80
 }
 
-var jobsFlag = lazy(`^--?(?:j|jobs|threads|cpus|parallel)=?[0-9]+$`)
+var jobsFlag = lazyregexp.New(`^--?(?:j|jobs|threads|cpus|parallel)=?[0-9]+$`)
 
 // areShortNumbers reports whether both x and y are decimal numbers of at most seven digits.
 func areShortNumbers(x, y string) bool {

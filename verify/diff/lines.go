@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/plural"
 )
 
@@ -222,7 +223,7 @@ func (s *session) reordered(fs *findings, n int, x, y []string) bool {
 }
 
 // jobPrefix matches the name of the job that wrote a line: "[3] ", "make[2]: ", "worker 1: ", "2> ".
-var jobPrefix = lazy(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
+var jobPrefix = lazyregexp.New(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
 
 // interleaved reports whether two orders of the same lines come from jobs that ran at the same
 // time: each job's own lines have the same order on both sides.
@@ -230,7 +231,7 @@ func interleaved(a, b []string) bool {
 	lines := func(of []string) map[string][]string {
 		out := make(map[string][]string)
 		for _, l := range of {
-			j := jobPrefix().FindString(l)
+			j := jobPrefix.FindString(l)
 			if j == "" {
 				return nil
 			}

@@ -3,6 +3,8 @@ package diff
 import (
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // sameParts returns a note if two texts differ only in the order of the items in their lists, and "" otherwise. That
@@ -94,7 +96,7 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 			parts[i] = strings.TrimSpace(parts[i])
 		}
 		p.sort(parts)
-	case open == '[' && plainWords().MatchString(raw):
+	case open == '[' && plainWords.MatchString(raw):
 		parts, separator = strings.Split(raw, " "), " "
 		p.sort(parts)
 	}
@@ -103,7 +105,7 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 
 // plainWords matches a list without commas, as Go's fmt prints it. It does not match a shell's test command, which has
 // spaces directly inside its brackets.
-var plainWords = lazy(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
+var plainWords = lazyregexp.New(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
 
 func (p *partsReader) sort(parts []string) {
 	p.maximum = max(p.maximum, len(parts))

@@ -7,15 +7,17 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // digestInName matches a complete or abbreviated digest in a file name. It also matches a build id that is split over
 // two path elements.
-var digestInName = lazy(`\b[0-9a-f]{2}/[0-9a-f]{30,126}\b|\b[0-9a-f]{8,128}\b`)
+var digestInName = lazyregexp.New(`\b[0-9a-f]{2}/[0-9a-f]{30,126}\b|\b[0-9a-f]{8,128}\b`)
 
 // withoutDigest returns a name without the digests in it. ok is false if it has none.
 func withoutDigest(name string) (rest string, ok bool) {
-	rest = digestInName().ReplaceAllStringFunc(name, func(found string) string {
+	rest = digestInName.ReplaceAllStringFunc(name, func(found string) string {
 		if len(found) < 32 && !mixed(found) {
 			return found
 		}

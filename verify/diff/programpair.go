@@ -47,7 +47,7 @@ func (s *session) compareProgramTables(d *Difference, x, y *archive) (map[string
 	}
 	p.reportMovedSections((*findings)(&d.Findings))
 	p.equalSections()
-	for _, show := range []func() error{p.checkGoTable, p.checkGoModule, p.checkSymbols, p.checkSectionNames, p.checkDebug, p.checkStrings} {
+	for _, show := range []func() error{p.checkGoTable, p.checkGoAddresses, p.checkGoModule, p.checkSymbols, p.checkSectionNames, p.checkDebug, p.checkStrings} {
 		if err := show(); err != nil {
 			return nil, err
 		}

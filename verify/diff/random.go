@@ -2,27 +2,29 @@ package diff
 
 import (
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // These patterns match words that reveal the meaning of a hexadecimal or base64 number after them. Without such a word,
 // the number may be code, a key or a digest, and is not reported as random.
 var (
-	idWord     = lazy(`(?i)(?:^|[^a-z])(?:id|uuid|guid|nonce|salt|seed|session|request|trace|span|random|rand|boundary|cookie|run|instance)s?[^0-9a-z]{0,4}$`)
-	digestWord = lazy(`(?i)(?:\b|_)(?:(?:pub|priv|api|public|private|secret)?_?-?key|secret|token|pass|passw(?:or)?d|sha-?[0-9]+|md5|digest|checksum|hash|sig|signature|fingerprint|cert|integrity|code|opcodes?|image|layer|blob)(?:\b|_)`)
-	memoryWord = lazy(`(?i)(?:\bat|@|\b(?:ptr|pointer|address|addr|object|instance|handle)[:= ]?|#<[A-Z][\w:]*:) ?\(?$`)
-	commitWord = lazy(`(?i)(?:(?:(?:\b|_)(?:commit|revision|rev|git|hg|svn|changeset|head|describe|tree|branch|vcs)|[a-z](?:commit|revision))(?:[ ._-]?(?:id|hash|sha|ref))?(?:\.full|\.abbrev)?[^0-9a-z]{1,4}(?:g(?:it)?)?|\d\.\d+[0-9a-z.~-]*[-+.~](?:g(?:it)?\.?)?|\x00[-.+](?:g(?:it)?\.?)?)$`)
+	idWord     = lazyregexp.New(`(?i)(?:^|[^a-z])(?:id|uuid|guid|nonce|salt|seed|session|request|trace|span|random|rand|boundary|cookie|run|instance)s?[^0-9a-z]{0,4}$`)
+	digestWord = lazyregexp.New(`(?i)(?:\b|_)(?:(?:pub|priv|api|public|private|secret)?_?-?key|secret|token|pass|passw(?:or)?d|sha-?[0-9]+|md5|digest|checksum|hash|sig|signature|fingerprint|cert|integrity|code|opcodes?|image|layer|blob)(?:\b|_)`)
+	memoryWord = lazyregexp.New(`(?i)(?:\bat|@|\b(?:ptr|pointer|address|addr|object|instance|handle)[:= ]?|#<[A-Z][\w:]*:) ?\(?$`)
+	commitWord = lazyregexp.New(`(?i)(?:(?:(?:\b|_)(?:commit|revision|rev|git|hg|svn|changeset|head|describe|tree|branch|vcs)|[a-z](?:commit|revision))(?:[ ._-]?(?:id|hash|sha|ref))?(?:\.full|\.abbrev)?[^0-9a-z]{1,4}(?:g(?:it)?)?|\d\.\d+[0-9a-z.~-]*[-+.~](?:g(?:it)?\.?)?|\x00[-.+](?:g(?:it)?\.?)?)$`)
 )
 
 // isID reports whether the words before a number say that the number is an id. It is false if they also mention a
 // commit or a digest.
 func isID(before, _, _ string) bool {
-	return idWord().MatchString(before) && !commitWord().MatchString(before) && !digestWord().MatchString(before)
+	return idWord.MatchString(before) && !commitWord.MatchString(before) && !digestWord.MatchString(before)
 }
 
 // commitBefore recognises the id of a commit by the text before it: a word, or a version that
 // contains it, as "git describe" and Go write it.
 func commitBefore(before, found, after string) bool {
-	return commitWord().MatchString(before) && (after == "" || !wordByte(after[0]) || strings.ContainsAny(after[:1], "-._")) && (len(found) > 12 || mixed(found) || !versionBefore().MatchString(before))
+	return commitWord.MatchString(before) && (after == "" || !wordByte(after[0]) || strings.ContainsAny(after[:1], "-._")) && (len(found) > 12 || mixed(found) || !versionBefore.MatchString(before))
 }
 
 // commitOrCount returns Commit if at least one of two values mixes digits and letters. Otherwise it returns "", because
@@ -34,7 +36,7 @@ func commitOrCount(a, b string) Cause {
 	return ""
 }
 
-var versionBefore = lazy(`(?i)\d[0-9a-z.~-]*[-+.~]$`)
+var versionBefore = lazyregexp.New(`(?i)\d[0-9a-z.~-]*[-+.~]$`)
 
 // isCommit reports whether a value is only the id of a commit, as git archive writes it into the
 // comment of a tar or a zip.
@@ -44,7 +46,7 @@ func isCommit(s string) bool {
 
 // inMemory reports whether the text before a number marks it as a memory address. Without such a word, the number may
 // be a constant of a program.
-func inMemory(before, _, _ string) bool { return memoryWord().MatchString(before) }
+func inMemory(before, _, _ string) bool { return memoryWord.MatchString(before) }
 
 // isTemporaryName reports whether a matched name belongs to a temporary file. It accepts names that only compilers use, and
 // names below a temporary directory.

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // references records the digests and sizes of all contents that differ. Some texts, such as checksum lists, mention
@@ -93,7 +95,7 @@ func (r *references) addOneSided(s *session, b Blob) error {
 
 // sumLine matches a line with a file's name and digest and nothing else: as printed by sha256sum
 // and BSD's sha256, and as in Python's RECORD and in manifests of jars.
-var sumLine = lazy(`^\s*(?:[0-9a-fA-F]{32,128}[ \t]+\*?\S+|\w+ ?\(\S+\) ?= ?[0-9a-fA-F]{32,128}|[^,\s]+,\w+=[\w+/-]+=*,\d*|[\w-]+-Digest: [\w+/=]+)\s*$`)
+var sumLine = lazyregexp.New(`^\s*(?:[0-9a-fA-F]{32,128}[ \t]+\*?\S+|\w+ ?\(\S+\) ?= ?[0-9a-fA-F]{32,128}|[^,\s]+,\w+=[\w+/-]+=*,\d*|[\w-]+-Digest: [\w+/=]+)\s*$`)
 
 // withoutLone removes the checksum lines of files that only one side has. It keeps a line that has more than a name and
 // a digest, because the extra text could hide a real difference.
@@ -103,11 +105,11 @@ func (r *references) withoutLone(text []byte) []byte {
 	}
 	var out []byte
 	for line := range bytes.Lines(text) {
-		names := slices.ContainsFunc(hexDigest().FindAll(line, -1), func(found []byte) bool {
+		names := slices.ContainsFunc(hexDigest.FindAll(line, -1), func(found []byte) bool {
 			raw, err := hex.DecodeString(string(found))
 			return err == nil && r.lone[string(raw)]
-		}) || slices.ContainsFunc(base64Digest().FindAll(line, -1), r.isLone)
-		if !names || !sumLine().Match(line) {
+		}) || slices.ContainsFunc(base64Digest.FindAll(line, -1), r.isLone)
+		if !names || !sumLine.Match(line) {
 			out = append(out, line...)
 		}
 	}
@@ -133,7 +135,7 @@ var base64Lengths = []int{22, 27, 43, 64, 86}
 // addRenamed records the digests that occur in the names of two corresponding members, because other texts may mention
 // these names.
 func (r *references) addRenamed(a, b string) {
-	x, y := digestInName().FindAllString(a, -1), digestInName().FindAllString(b, -1)
+	x, y := digestInName.FindAllString(a, -1), digestInName.FindAllString(b, -1)
 	if len(x) != len(y) {
 		return
 	}
@@ -186,7 +188,7 @@ func (s *session) digests(b Blob) (out []string, err error) {
 func (r *references) saveListing(d *Difference, n int, a, b []byte) {
 	size := int64(len(a) + len(b))
 	names := func(text []byte) bool {
-		return base64Digest().Match(text) || installedSize().Match(text) || digestInName().Match(text) // the last one also matches longer digests
+		return base64Digest.Match(text) || installedSize.Match(text) || digestInName.Match(text) // the last one also matches longer digests
 	}
 	if size > r.room || !names(a) && !names(b) {
 		return
@@ -215,10 +217,10 @@ func (r *references) manifest(a, b []byte) {
 }
 
 var (
-	hexDigest     = lazy(`[0-9a-fA-F]{32,}|\b[0-9a-f]{2}/[0-9a-f]{30,}`)
-	base64Digest  = lazy(`[0-9A-Za-z+/_-]{22,}`)
-	anyNumber     = lazy(`[0-9]+`)
-	installedSize = lazy(`(?im)^(?:"?installed[-_ ]size"?|size) ?[:=] *([0-9]+)`)
+	hexDigest     = lazyregexp.New(`[0-9a-fA-F]{32,}|\b[0-9a-f]{2}/[0-9a-f]{30,}`)
+	base64Digest  = lazyregexp.New(`[0-9A-Za-z+/_-]{22,}`)
+	anyNumber     = lazyregexp.New(`[0-9]+`)
+	installedSize = lazyregexp.New(`(?im)^(?:"?installed[-_ ]size"?|size) ?[:=] *([0-9]+)`)
 )
 
 // recheckListings compares the saved texts again, once the digests of all differing contents are known. A text that differs only
@@ -263,7 +265,7 @@ func (s *session) recheckListings() error {
 func (r *references) translate(a, b []byte) (out []byte, some bool) {
 	out = bytes.Clone(b)
 	var named []mention
-	for _, at := range hexDigest().FindAllIndex(b, -1) {
+	for _, at := range hexDigest.FindAllIndex(b, -1) {
 		text := string(b[at[0]:at[1]])
 		plain := strings.Replace(text, "/", "", 1) // .build-id/ab/cdef…
 		raw, err := hex.DecodeString(plain)
@@ -279,7 +281,7 @@ func (r *references) translate(a, b []byte) (out []byte, some bool) {
 			named = append(named, mention{at[0], c})
 		}
 	}
-	for _, at := range base64Digest().FindAllIndex(b, -1) {
+	for _, at := range base64Digest.FindAllIndex(b, -1) {
 		if from, text, c := r.base64(a, b[at[0]:at[1]]); text != "" {
 			copy(out[at[0]+from:], text)
 			named = append(named, mention{at[0] + from, c})
@@ -337,7 +339,7 @@ func (r *references) translateSizes(text []byte, named []mention) []byte {
 	const near = 300 // bytes, as in an index of images
 	var out bytes.Buffer
 	last, first := 0, 0
-	for _, at := range anyNumber().FindAllIndex(text, -1) {
+	for _, at := range anyNumber.FindAllIndex(text, -1) {
 		for first < len(named) && named[first].at < at[0]-near {
 			first++
 		}
@@ -362,7 +364,7 @@ func (r *references) translateSizes(text []byte, named []mention) []byte {
 // only if the two sizes differ by exactly as much as the contents of some compared archive do. It reports whether it
 // replaced the size.
 func (r *references) translateInstalledSize(a, b []byte) ([]byte, bool) {
-	x, y := installedSize().FindSubmatchIndex(a), installedSize().FindSubmatchIndex(b)
+	x, y := installedSize.FindSubmatchIndex(a), installedSize.FindSubmatchIndex(b)
 	if x == nil || y == nil || x[3]-x[2] > 15 || y[3]-y[2] > 15 {
 		return b, false
 	}

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // judge adds findings that explain why two texts differ. It removes anything that looks like a time from both texts,
@@ -24,7 +26,7 @@ func (s *session) judge(fs *findings, where, a, b string) {
 		return
 	}
 	switch {
-	case compilerVersion().MatchString(a) && compilerVersion().MatchString(b):
+	case compilerVersion.MatchString(a) && compilerVersion.MatchString(b):
 		fs.add(Finding{Cause: Toolchain, Where: where, A: Quote(a), B: Quote(b), Note: "a compiler names itself"})
 		return
 	case isTarget(where) && path.Base(a) != path.Base(b):
@@ -49,7 +51,7 @@ func (s *session) judgeOrder(fs *findings, where, a, b string) bool {
 }
 
 // compilerVersion matches the name that a compiler or linker writes into its output.
-var compilerVersion = lazy(`^(?:GCC: \(|clang version |rustc version |Linker: |(?:[A-Z]\w+ )?clang version )`)
+var compilerVersion = lazyregexp.New(`^(?:GCC: \(|clang version |rustc version |Linker: |(?:[A-Z]\w+ )?clang version )`)
 
 // linkTarget is the name of the header field that contains a link's target. If the target's last element differs, the
 // link points to a different file.
@@ -158,7 +160,7 @@ func (m *masked) remove(by *mask) {
 	if by.spelled {
 		places = findDates(by.pattern, m.text)
 	} else {
-		places = by.pattern().FindAllStringSubmatchIndex(m.text, -1)
+		places = by.pattern.FindAllStringSubmatchIndex(m.text, -1)
 	}
 	for _, at := range places {
 		from, to := at[0], at[1]

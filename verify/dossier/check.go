@@ -296,7 +296,7 @@ func (q *inquiry) openSummary() {
 	}
 	if q.bundle != nil && q.bundle != q.summary {
 		envelope, err := attest.Envelope(q.bundle.Statement, q.bundle.Signature)
-		if err != nil || !contains(s.Inputs, sha256.Sum256(envelope)) {
+		if err != nil || !slices.Contains(s.Inputs, sha256.Sum256(envelope)) {
 			q.report.Fail("the summary does not list this provenance among its inputs")
 		} else {
 			q.report.proven("the summary lists this provenance among its inputs")
@@ -306,15 +306,6 @@ func (q *inquiry) openSummary() {
 
 // ID is the digest that identifies a build, a transcript or a cluster.
 type ID = build.ID
-
-func contains(list [][32]byte, x [32]byte) bool {
-	for i := range list {
-		if list[i] == x {
-			return true
-		}
-	}
-	return false
-}
 
 func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
 

@@ -112,7 +112,7 @@ func (q *inquiry) readRecipe() *attest.Recipe {
 			continue
 		}
 		envelope, err := attest.Unbundled(raw)
-		if err == nil && contains(q.summary.Summary.Inputs, sha256.Sum256(envelope)) {
+		if err == nil && slices.Contains(q.summary.Summary.Inputs, sha256.Sum256(envelope)) {
 			return r
 		}
 	}

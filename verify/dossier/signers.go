@@ -89,7 +89,7 @@ func (q *inquiry) statements() {
 		}
 		envelope, err := attest.Envelope(r.Statement, r.Signature)
 		own := func(a *build.Attempt) bool { return bytes.Equal(r.Signature, a.Opening.Signature) }
-		if err == nil && contains(s.Inputs, sha256.Sum256(envelope)) && slices.ContainsFunc(agreeing[id], own) {
+		if err == nil && slices.Contains(s.Inputs, sha256.Sum256(envelope)) && slices.ContainsFunc(agreeing[id], own) {
 			signed[p.ID] = p.Key
 			q.accepted++
 		}

@@ -31,7 +31,7 @@ func PKIX(pub crypto.PublicKey) ([]byte, error) {
 	if err := supported(pub); err != nil {
 		return nil, err
 	}
-	der, err := cryptoutils.MarshalPublicKeyToDER(pub)
+	der, err := x509.MarshalPKIXPublicKey(pub)
 	if err != nil {
 		return nil, fmt.Errorf("encoding public key: %w", err)
 	}

@@ -141,8 +141,8 @@ func (l *Leaves) All() [][]byte {
 }
 
 // Statement is a callback that returns the provenance statement of the worker of a build's attempt, or an error if no
-// statement can be made.
-type Statement func(attempt int) (statement []byte, err error)
+// statement can be made. If the statement has several forms, the callback asks `signed` which of them the worker signed.
+type Statement func(attempt int, signed func(statement []byte) bool) (statement []byte, err error)
 
 // Leaves derives a build's log leaves from its workers' provenance statements and from the summary, which it signs with
 // sign. A worker whose signature is missing or invalid is left out, and is named in the summary. So is a worker for
@@ -194,14 +194,21 @@ func (c *Certified) provenance(attempt int, of Statement) (p *Provenance, why st
 	case len(a.Opening.Signature) == 0:
 		return nil, WhyUnsigned, nil
 	}
-	statement, err := of(attempt)
+	var verified []byte // so that the signature is verified only once
+	signed := func(statement []byte) bool {
+		if verified == nil && keys.Verify(party.Key, attest.Payload(statement), a.Opening.Signature) == nil {
+			verified = statement
+		}
+		return verified != nil && bytes.Equal(statement, verified)
+	}
+	statement, err := of(attempt, signed)
 	if errors.Is(err, attest.ErrProvenance) {
 		return nil, WhyUnstated, nil
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("writing the provenance of build %x: %w", c.Item.Build, err)
 	}
-	if keys.Verify(party.Key, attest.Payload(statement), a.Opening.Signature) != nil {
+	if !signed(statement) {
 		return nil, WhyForged, nil
 	}
 	p = &Provenance{Attempt: attempt, Statement: statement, Signature: a.Opening.Signature, Key: party.Key}

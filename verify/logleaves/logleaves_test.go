@@ -124,7 +124,7 @@ func TestCertifiedBuilds(t *testing.T) {
 			delivered++
 			c, err := logleaves.NewCertified(item.Certified, tr, w.Manifests[content])
 			check(t, err)
-			statement := func(attempt int) ([]byte, error) {
+			statement := func(attempt int, _ func([]byte) bool) ([]byte, error) {
 				return w.Provenance(&tr.Build, &tr.Build.Attempts[attempt]).Statement()
 			}
 			sign := func(statement []byte) ([]byte, error) { return w.ClusterKey.Sign(attest.Payload(statement)) }

@@ -84,7 +84,7 @@ func parseTilePath(p string) (tile, error) {
 		}
 		t.width = int(w)
 	}
-	for _, part := range strings.Split(digits, "/") {
+	for part := range strings.SplitSeq(digits, "/") {
 		d, err := strconv.ParseUint(strings.TrimPrefix(part, "x"), 10, 10)
 		if err != nil || d > 999 || t.n > maxSize/1000 {
 			return tile{}, bad

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -106,7 +107,7 @@ func (j *judge) checkChallengedBuild() {
 	expect(j, "Build.Terms.Validators", m.Validators, t.Validators)
 	expect(j, "Build.Stake", m.Stake, b.Stake)
 	for i, c := range b.Eligible {
-		if contains(m.Took, c.Domain) {
+		if slices.Contains(m.Took, c.Domain) {
 			j.deviate(fmt.Sprintf("Build.Eligible[%d].Domain", i), "an independent party that had no role in the challenged build", show(c.Domain))
 		}
 	}

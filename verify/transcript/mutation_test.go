@@ -134,6 +134,7 @@ func encoded(t *build.Transcript) (raw []byte, ok bool) {
 // The judge finds every change of a field, although bytes, digest and certificate are consistent
 // with it. The exceptions are in free, each with the reason why one build's record cannot show it.
 func TestEveryChangeIsFound(t *testing.T) {
+	longtest.Slow(t)
 	c := marketOf(t)
 	trust := c.trust
 	trust.Defer = true

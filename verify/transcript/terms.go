@@ -217,7 +217,7 @@ func (j *judge) checkEligible() {
 		if known && operator == b.Operator && b.Operator != "" {
 			j.deviate(field+".Domain", "a worker that does not belong to the requester's operator", show(c.Domain))
 		}
-		if known && len(j.t.Pool.Operators) > 0 && !contains(j.t.Pool.Operators, operator) {
+		if known && len(j.t.Pool.Operators) > 0 && !slices.Contains(j.t.Pool.Operators, operator) {
 			j.deviate(field+".Domain", "an operator that the pool admits", show(operator))
 		}
 		j.eligible[c.Worker], domains[c.Domain] = c.Domain, true
@@ -232,15 +232,6 @@ func (j *judge) checkEligible() {
 	default:
 		j.checkStake(n)
 	}
-}
-
-func contains(list []string, s string) bool {
-	for _, x := range list {
-		if x == s {
-			return true
-		}
-	}
-	return false
 }
 
 // checkStake recomputes the build's stake for n eligible independent parties (PROTOCOL section 9).

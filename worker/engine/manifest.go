@@ -108,12 +108,12 @@ func listOutputs(ctx context.Context, dir string, declared []string, inline []sa
 		return nil, err
 	}
 	defer root.Close()
-	l := &lister{ctx: ctx, root: root, found: make(map[string]tree.Entry)}
+	l := &lister{ctx: ctx, found: make(map[string]tree.Entry)}
 	for _, f := range inline {
 		l.found[f.Path] = tree.Entry{Path: f.Path, Type: tree.File, Executable: f.Executable, Digest: cas.OfSum(f.Sum, int64(len(f.Content)))}
 	}
 	for _, p := range declared {
-		if err := l.add(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.add(root, p, p); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}
@@ -132,11 +132,12 @@ func listOutputs(ctx context.Context, dir string, declared []string, inline []sa
 
 type lister struct {
 	ctx   context.Context
-	root  *os.Root
 	found map[string]tree.Entry // by path, because one output may contain another
 }
 
-func (l *lister) add(p string) error {
+// add lists the output p, which is the entry `name` of dir. A lookup from the outputs' root would open every directory
+// on the way again.
+func (l *lister) add(dir *os.Root, name, p string) error {
 	if err := l.ctx.Err(); err != nil {
 		return err
 	}
@@ -146,9 +147,9 @@ func (l *lister) add(p string) error {
 		return nil
 	}
 	if p == "." { // a manifest has no entry for its root
-		return l.below(p)
+		return l.below(dir, name, p)
 	}
-	info, err := l.root.Lstat(p)
+	info, err := dir.Lstat(name)
 	if err != nil {
 		return err
 	}
@@ -156,12 +157,12 @@ func (l *lister) add(p string) error {
 	switch {
 	case info.Mode().IsRegular():
 		e.Type, e.Executable = tree.File, info.Mode()&0o100 != 0
-		e.Digest, err = l.digest(p, info.Size())
+		e.Digest, err = digestOf(dir, name, p, info.Size())
 	case info.IsDir():
 		e.Type = tree.Dir
 	case info.Mode()&fs.ModeSymlink != 0:
 		e.Type = tree.Symlink
-		e.Target, err = l.root.Readlink(p)
+		e.Target, err = dir.Readlink(name)
 	default:
 		err = fmt.Errorf("%q has file mode %v, but outputs may only be files, directories and symbolic links", p, info.Mode())
 	}
@@ -170,13 +171,18 @@ func (l *lister) add(p string) error {
 	}
 	l.found[p] = e
 	if e.Type == tree.Dir {
-		return l.below(p)
+		return l.below(dir, name, p)
 	}
 	return nil
 }
 
-func (l *lister) below(p string) error {
-	d, err := l.root.Open(p)
+func (l *lister) below(parent *os.Root, name, p string) error {
+	dir, err := parent.OpenRoot(name)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	d, err := dir.Open(".")
 	if err != nil {
 		return err
 	}
@@ -185,7 +191,7 @@ func (l *lister) below(p string) error {
 		return err
 	}
 	for _, n := range names {
-		if err := l.add(path.Join(p, n)); err != nil {
+		if err := l.add(dir, n, path.Join(p, n)); err != nil {
 			return err
 		}
 	}
@@ -194,8 +200,8 @@ func (l *lister) below(p string) error {
 
 // digest hashes a file whose size is known. It avoids a large buffer, which would cost more than hashing a typical
 // small output.
-func (l *lister) digest(p string, size int64) (cas.Digest, error) {
-	f, err := l.root.Open(p)
+func digestOf(dir *os.Root, name, p string, size int64) (cas.Digest, error) {
+	f, err := dir.Open(name)
 	if err != nil {
 		return cas.Digest{}, err
 	}

@@ -4793,9 +4793,10 @@ func (x *NodeStatus) GetSandboxes() map[string]*Sandbox {
 }
 
 type WorkersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	AllInvitations bool                   `protobuf:"varint,1,opt,name=all_invitations,json=allInvitations,proto3" json:"all_invitations,omitempty"` // list those for one machine too, and miss no committed change; only for the admin
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkersRequest) Reset() {
@@ -4826,6 +4827,13 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *WorkersRequest) GetAllInvitations() bool {
+	if x != nil {
+		return x.AllInvitations
+	}
+	return false
 }
 
 type WorkersResponse struct {
@@ -4884,11 +4892,12 @@ func (x *WorkersResponse) GetInvitations() []*ReusableInvitation {
 type ReusableInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	AtOnce        uint32                 `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	AtOnce        uint32                 `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"` // 0 for an invitation for one machine
 	WaitMillis    int64                  `protobuf:"varint,3,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
 	ForgetMillis  int64                  `protobuf:"varint,4,opt,name=forget_millis,json=forgetMillis,proto3" json:"forget_millis,omitempty"`
-	Sponsor       string                 `protobuf:"bytes,5,opt,name=sponsor,proto3" json:"sponsor,omitempty"` // the name of an account, or empty
-	Payee         string                 `protobuf:"bytes,6,opt,name=payee,proto3" json:"payee,omitempty"`     // likewise
+	Sponsor       string                 `protobuf:"bytes,5,opt,name=sponsor,proto3" json:"sponsor,omitempty"`     // the name of an account, or empty
+	Payee         string                 `protobuf:"bytes,6,opt,name=payee,proto3" json:"payee,omitempty"`         // likewise
+	Statement     []byte                 `protobuf:"bytes,7,opt,name=statement,proto3" json:"statement,omitempty"` // build.JoinInvitation in the canonical codec; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4963,6 +4972,13 @@ func (x *ReusableInvitation) GetPayee() string {
 		return x.Payee
 	}
 	return ""
+}
+
+func (x *ReusableInvitation) GetStatement() []byte {
+	if x != nil {
+		return x.Statement
+	}
+	return nil
 }
 
 type Worker struct {
@@ -5854,7 +5870,7 @@ type Rest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Build           []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
 	Reason          string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // for a person
-	Millis          int64                  `protobuf:"varint,3,opt,name=millis,proto3" json:"millis,omitempty"` // the whole length
+	Millis          int64                  `protobuf:"varint,3,opt,name=millis,proto3" json:"millis,omitempty"` // the whole length; 0 if the rest ends when the worker's builds have settled
 	UntilWallMillis int64                  `protobuf:"varint,4,opt,name=until_wall_millis,json=untilWallMillis,proto3" json:"until_wall_millis,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -9392,11 +9408,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aO\n" +
 	"\x0eSandboxesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\v2\x11.gavel.v1.SandboxR\x05value:\x028\x01\"\x10\n" +
-	"\x0eWorkersRequest\"~\n" +
+	"\x05value\x18\x02 \x01(\v2\x11.gavel.v1.SandboxR\x05value:\x028\x01\"9\n" +
+	"\x0eWorkersRequest\x12'\n" +
+	"\x0fall_invitations\x18\x01 \x01(\bR\x0eallInvitations\"~\n" +
 	"\x0fWorkersResponse\x12*\n" +
 	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\x12?\n" +
-	"\vinvitations\x18\xfa\x06 \x03(\v2\x1c.gavel.v1.ReusableInvitationR\vinvitations\"\xb3\x01\n" +
+	"\vinvitations\x18\xfa\x06 \x03(\v2\x1c.gavel.v1.ReusableInvitationR\vinvitations\"\xd1\x01\n" +
 	"\x12ReusableInvitation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x17\n" +
 	"\aat_once\x18\x02 \x01(\rR\x06atOnce\x12\x1f\n" +
@@ -9404,7 +9421,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"waitMillis\x12#\n" +
 	"\rforget_millis\x18\x04 \x01(\x03R\fforgetMillis\x12\x18\n" +
 	"\asponsor\x18\x05 \x01(\tR\asponsor\x12\x14\n" +
-	"\x05payee\x18\x06 \x01(\tR\x05payee\"\xd9\b\n" +
+	"\x05payee\x18\x06 \x01(\tR\x05payee\x12\x1c\n" +
+	"\tstatement\x18\a \x01(\fR\tstatement\"\xd9\b\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

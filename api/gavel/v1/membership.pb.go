@@ -289,6 +289,7 @@ func (x *FounderAddress) GetRaftAddress() string {
 type IntroduceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rosters       []byte                 `protobuf:"bytes,1,opt,name=rosters,proto3" json:"rosters,omitempty"` // build.Rosters, all that the caller knows
+	Moves         []byte                 `protobuf:"bytes,2,opt,name=moves,proto3" json:"moves,omitempty"`     // members.Moves, the new addresses of coordinators as the caller knows them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,11 +331,19 @@ func (x *IntroduceRequest) GetRosters() []byte {
 	return nil
 }
 
+func (x *IntroduceRequest) GetMoves() []byte {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
 type IntroduceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rosters       []byte                 `protobuf:"bytes,1,opt,name=rosters,proto3" json:"rosters,omitempty"`      // build.Rosters, all that this coordinator knows
 	Dismissed     bool                   `protobuf:"varint,2,opt,name=dismissed,proto3" json:"dismissed,omitempty"` // this coordinator leads, and the cluster no longer needs the caller
 	Retention     []byte                 `protobuf:"bytes,3,opt,name=retention,proto3" json:"retention,omitempty"`  // build.Retention, as this coordinator knows it; releases up to beabdd49 send none
+	Moves         []byte                 `protobuf:"bytes,4,opt,name=moves,proto3" json:"moves,omitempty"`          // members.Moves, as this coordinator knows them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -386,6 +395,13 @@ func (x *IntroduceResponse) GetDismissed() bool {
 func (x *IntroduceResponse) GetRetention() []byte {
 	if x != nil {
 		return x.Retention
+	}
+	return nil
+}
+
+func (x *IntroduceResponse) GetMoves() []byte {
+	if x != nil {
+		return x.Moves
 	}
 	return nil
 }
@@ -498,13 +514,15 @@ const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\x0eFounderAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
-	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\",\n" +
+	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\"B\n" +
 	"\x10IntroduceRequest\x12\x18\n" +
-	"\arosters\x18\x01 \x01(\fR\arosters\"i\n" +
+	"\arosters\x18\x01 \x01(\fR\arosters\x12\x14\n" +
+	"\x05moves\x18\x02 \x01(\fR\x05moves\"\x7f\n" +
 	"\x11IntroduceResponse\x12\x18\n" +
 	"\arosters\x18\x01 \x01(\fR\arosters\x12\x1c\n" +
 	"\tdismissed\x18\x02 \x01(\bR\tdismissed\x12\x1c\n" +
-	"\tretention\x18\x03 \x01(\fR\tretention\"(\n" +
+	"\tretention\x18\x03 \x01(\fR\tretention\x12\x14\n" +
+	"\x05moves\x18\x04 \x01(\fR\x05moves\"(\n" +
 	"\x12ReadArchiveRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\"/\n" +
 	"\x13ReadArchiveResponse\x12\x18\n" +

@@ -223,8 +223,10 @@ type MirrorItem struct {
 	Key     string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Content []byte                 `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
 	// The content is not in this message; Read sends it.
-	Large         bool `protobuf:"varint,3,opt,name=large,proto3" json:"large,omitempty"`
-	Absent        bool `protobuf:"varint,4,opt,name=absent,proto3" json:"absent,omitempty"`
+	Large  bool `protobuf:"varint,3,opt,name=large,proto3" json:"large,omitempty"`
+	Absent bool `protobuf:"varint,4,opt,name=absent,proto3" json:"absent,omitempty"`
+	// The item belongs to the shelf "grants", and travels with the blobs of an upload. Only under rules 14.
+	Grant         bool `protobuf:"varint,5,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +285,13 @@ func (x *MirrorItem) GetLarge() bool {
 func (x *MirrorItem) GetAbsent() bool {
 	if x != nil {
 		return x.Absent
+	}
+	return false
+}
+
+func (x *MirrorItem) GetGrant() bool {
+	if x != nil {
+		return x.Grant
 	}
 	return false
 }
@@ -653,13 +662,14 @@ const file_gavel_v1_mirror_proto_rawDesc = "" +
 	"\x05shelf\x18\x01 \x01(\tR\x05shelf\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\",\n" +
 	"\x0eMirrorVersions\x12\x1a\n" +
-	"\bversions\x18\x01 \x03(\x04R\bversions\"f\n" +
+	"\bversions\x18\x01 \x03(\x04R\bversions\"|\n" +
 	"\n" +
 	"MirrorItem\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12\x14\n" +
 	"\x05large\x18\x03 \x01(\bR\x05large\x12\x16\n" +
-	"\x06absent\x18\x04 \x01(\bR\x06absent\"g\n" +
+	"\x06absent\x18\x04 \x01(\bR\x06absent\x12\x14\n" +
+	"\x05grant\x18\x05 \x01(\bR\x05grant\"g\n" +
 	"\vMirrorItems\x12\x14\n" +
 	"\x05shelf\x18\x01 \x01(\tR\x05shelf\x12*\n" +
 	"\x05items\x18\x02 \x03(\v2\x14.gavel.v1.MirrorItemR\x05items\x12\x16\n" +

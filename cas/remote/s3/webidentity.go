@@ -7,11 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 const (
@@ -61,7 +62,7 @@ func readToken() (*credentials.WebIdentityToken, error) {
 	return &credentials.WebIdentityToken{Token: token}, nil
 }
 
-var regionName = regexp.MustCompile(`^[a-z0-9-]+$`)
+var regionName = lazyregexp.New(`^[a-z0-9-]+$`)
 
 // stsEndpoint returns the token service that the environment names, or else that of AWS in the region.
 func stsEndpoint(bucketRegion string) (string, error) {

@@ -53,7 +53,7 @@ func TestPatterns(t *testing.T) {
 			paths string
 			want  bool
 		}{{c.ignored, true}, {c.not, false}} {
-			for _, p := range strings.Fields(list.paths) {
+			for p := range strings.FieldsSeq(list.paths) {
 				path, dir := strings.CutSuffix(p, "/")
 				if got := r.Ignored(path, dir); got != list.want {
 					t.Errorf("%q: %q ignored %v, want %v", c.file, p, got, list.want)
@@ -125,7 +125,7 @@ func TestLinesThatGitReadsInAnotherWay(t *testing.T) {
 			paths string
 			want  bool
 		}{{c.ignored, true}, {c.not, false}} {
-			for _, p := range strings.Fields(list.paths) {
+			for p := range strings.FieldsSeq(list.paths) {
 				path, dir := strings.CutSuffix(p, "/")
 				if got := r.Ignored(path, dir); got != list.want {
 					t.Errorf("%q: %q ignored %v, want %v", c.line, p, got, list.want)

@@ -2,12 +2,12 @@ package ignore
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -169,7 +169,7 @@ func backslashesToSlashes(line string) (slashed string, certain, doubtful bool) 
 }
 
 // drive matches a path that begins with a Windows drive, such as C:\.
-var drive = regexp.MustCompile(`^[A-Za-z]:[\\/]`)
+var drive = lazyregexp.New(`^[A-Za-z]:[\\/]`)
 
 // fromWindows converts text from Windows-1252 to UTF-8. The five bytes that Windows-1252 lacks keep their numbers.
 func fromWindows(line string) string {

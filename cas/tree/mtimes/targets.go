@@ -21,7 +21,7 @@ func Targets(name string, head []byte) []string {
 		if !rule || strings.HasPrefix(line, "\t") || strings.ContainsAny(targets, "=#") || strings.HasPrefix(strings.TrimLeft(rest, ":"), "=") {
 			continue // a command, a variable, a comment
 		}
-		for _, t := range strings.Fields(targets) {
+		for t := range strings.FieldsSeq(targets) {
 			if !strings.ContainsAny(t, "$%*?[") {
 				all = append(all, path.Join(path.Dir(name), t))
 			}

@@ -10,8 +10,9 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
-	"regexp"
 	"slices"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Kind is the kind of a secret that gavel writes.
@@ -145,7 +146,7 @@ func (c Certificates) For(head []byte) bool {
 // opening matches the beginning of a file that holds a build's command which was withheld from the public. Such a file
 // is a secret. The pattern is for files longer than HeadBytes, of which only the beginning is examined, so that the
 // command is cut off.
-var opening = regexp.MustCompile(`^\s*\{\s*"command":\s*"[A-Za-z0-9+/=]{1000,}$`)
+var opening = lazyregexp.New(`^\s*\{\s*"command":\s*"[A-Za-z0-9+/=]{1000,}$`)
 
 // secretInJSON returns the kind of gavel secret that head contains as a JSON object, or None.
 func secretInJSON(head []byte) Kind {

@@ -3,16 +3,17 @@ package secret
 import (
 	"bytes"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // secretLocation describes files in which programs store secrets, and the pattern that recognises a secret in them. The names
 // are path.Match patterns for the end of a file's path.
 type secretLocation struct {
 	names  []string
-	secret *regexp.Regexp
+	secret *lazyregexp.Regexp
 }
 
 // filled matches any content; concealed matches a shell variable whose name suggests a secret, or a URL with a
@@ -25,33 +26,33 @@ const (
 // secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
 // such as ${TOKEN}, are not secrets.
 var secretLocations = []secretLocation{
-	{[]string{".env", ".env.*", ".env *", ".flaskenv", ".dev.vars"}, regexp.MustCompile(filled)},
-	{[]string{"*.env", ".envrc", ".envrc.*", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
-	{[]string{".npmrc", ".yarnrc"}, regexp.MustCompile(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
-	{[]string{".yarnrc.yml"}, regexp.MustCompile(`npmAuth(?:Token|Ident):\s*["']?[^\s"'$]`)},
-	{[]string{".netrc", "_netrc", ".authinfo"}, regexp.MustCompile(`(?i)\bpassword\s+\S`)},
-	{[]string{".aws/credentials", ".aws/config", "credentials", "credentials.csv"}, regexp.MustCompile(`(?i)aws_secret_access_key\s*=\s*\S|secret access key`)},
-	{[]string{".git-credentials", ".git/config", ".gitconfig", ".gitmodules", ".config/git/credentials"}, regexp.MustCompile(`://[^/\s@]*:[^/\s@]+@|://(?:gh[a-z]|github_pat|glpat)[_-]\w+@|(?i:extraheader\s*=\s*authorization)`)},
-	{[]string{".pypirc"}, regexp.MustCompile(`(?m)^\s*password\s*[=:]\s*[^\s$]`)},
-	{[]string{".docker/config.json", ".dockercfg", ".dockerconfigjson", "auth.json"}, regexp.MustCompile(`"(?:auth|identitytoken|password)"\s*:\s*"[^"]`)},
-	{[]string{".kube/config", "kubeconfig", "kubeconfig.*", "*.kubeconfig"}, regexp.MustCompile(`(?m)^\s*(?:client-key-data|token|password):\s*\S`)},
-	{[]string{".pgpass"}, regexp.MustCompile(`(?m)^[^#\s].*:.+:.+:.+:.+`)},
-	{[]string{".my.cnf", ".s3cfg", ".boto", ".databrickscfg"}, regexp.MustCompile(`(?im)^\s*\w*(?:password|secret|token)\w*\s*=\s*\S`)},
-	{[]string{".cargo/config", ".cargo/config.toml"}, regexp.MustCompile(`(?m)^\s*(?:[\w."-]+\.)?(?:secret-key|token)\s*=\s*["'][^"'\s]`)},
-	{[]string{".cargo/credentials", ".cargo/credentials.toml", ".gem/credentials", ".vault-token", "credentials.tfrc.json", ".terraformrc"}, regexp.MustCompile(`\S{8}`)},
-	{[]string{"gh/hosts.yml", "glab-cli/config.yml"}, regexp.MustCompile(`token:\s*\S`)},
-	{[]string{".m2/settings.xml", "settings-security.xml"}, regexp.MustCompile(`<(?:password|master)>[^<$]`)},
-	{[]string{"gradle.properties"}, regexp.MustCompile(`(?im)^\s*[\w.]*(?:password|secret|token)[\w.]*\s*[=:]\s*[^\s$]`)},
-	{[]string{"config/master.key", "config/credentials/*.key"}, regexp.MustCompile(`^[0-9a-f]{32}`)}, // Rails
+	{[]string{".env", ".env.*", ".env *", ".flaskenv", ".dev.vars"}, lazyregexp.New(filled)},
+	{[]string{"*.env", ".envrc", ".envrc.*", ".env-*", ".env_*"}, lazyregexp.New(concealed)},
+	{[]string{".npmrc", ".yarnrc"}, lazyregexp.New(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
+	{[]string{".yarnrc.yml"}, lazyregexp.New(`npmAuth(?:Token|Ident):\s*["']?[^\s"'$]`)},
+	{[]string{".netrc", "_netrc", ".authinfo"}, lazyregexp.New(`(?i)\bpassword\s+\S`)},
+	{[]string{".aws/credentials", ".aws/config", "credentials", "credentials.csv"}, lazyregexp.New(`(?i)aws_secret_access_key\s*=\s*\S|secret access key`)},
+	{[]string{".git-credentials", ".git/config", ".gitconfig", ".gitmodules", ".config/git/credentials"}, lazyregexp.New(`://[^/\s@]*:[^/\s@]+@|://(?:gh[a-z]|github_pat|glpat)[_-]\w+@|(?i:extraheader\s*=\s*authorization)`)},
+	{[]string{".pypirc"}, lazyregexp.New(`(?m)^\s*password\s*[=:]\s*[^\s$]`)},
+	{[]string{".docker/config.json", ".dockercfg", ".dockerconfigjson", "auth.json"}, lazyregexp.New(`"(?:auth|identitytoken|password)"\s*:\s*"[^"]`)},
+	{[]string{".kube/config", "kubeconfig", "kubeconfig.*", "*.kubeconfig"}, lazyregexp.New(`(?m)^\s*(?:client-key-data|token|password):\s*\S`)},
+	{[]string{".pgpass"}, lazyregexp.New(`(?m)^[^#\s].*:.+:.+:.+:.+`)},
+	{[]string{".my.cnf", ".s3cfg", ".boto", ".databrickscfg"}, lazyregexp.New(`(?im)^\s*\w*(?:password|secret|token)\w*\s*=\s*\S`)},
+	{[]string{".cargo/config", ".cargo/config.toml"}, lazyregexp.New(`(?m)^\s*(?:[\w."-]+\.)?(?:secret-key|token)\s*=\s*["'][^"'\s]`)},
+	{[]string{".cargo/credentials", ".cargo/credentials.toml", ".gem/credentials", ".vault-token", "credentials.tfrc.json", ".terraformrc"}, lazyregexp.New(`\S{8}`)},
+	{[]string{"gh/hosts.yml", "glab-cli/config.yml"}, lazyregexp.New(`token:\s*\S`)},
+	{[]string{".m2/settings.xml", "settings-security.xml"}, lazyregexp.New(`<(?:password|master)>[^<$]`)},
+	{[]string{"gradle.properties"}, lazyregexp.New(`(?im)^\s*[\w.]*(?:password|secret|token)[\w.]*\s*[=:]\s*[^\s$]`)},
+	{[]string{"config/master.key", "config/credentials/*.key"}, lazyregexp.New(`^[0-9a-f]{32}`)}, // Rails
 }
 
 // generatedSecrets lists files that a program writes or loads by itself, and whose name the user or the program chooses. So a name such as
 // dist.p12 or default.tfstate marks no example.
 var generatedSecrets = []secretLocation{
-	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)}, // a cloud's service account
-	{[]string{"*.tfstate"}, regexp.MustCompile(`"terraform_version"`)},
-	{[]string{"terraform.tfvars", "terraform.tfvars.json", "*.auto.tfvars", "*.auto.tfvars.json"}, regexp.MustCompile(filled)},
-	{[]string{"*.p12", "*.pfx"}, regexp.MustCompile(`^\x30`)},
+	{[]string{"*.json"}, lazyregexp.New(`"private_key"\s*:\s*"-----BEGIN `)}, // a cloud's service account
+	{[]string{"*.tfstate"}, lazyregexp.New(`"terraform_version"`)},
+	{[]string{"terraform.tfvars", "terraform.tfvars.json", "*.auto.tfvars", "*.auto.tfvars.json"}, lazyregexp.New(filled)},
+	{[]string{"*.p12", "*.pfx"}, lazyregexp.New(`^\x30`)},
 }
 
 // examples are parts of names that mark a file of secretLocations as one without real values.
@@ -61,7 +62,7 @@ var examples = []string{"example", "sample", "template", "tmpl", "tpl", "dist", 
 var backups = []string{"~", ".bak", ".backup", ".old", ".orig", ".save"}
 
 // copyMark is what file managers and browsers add to the name of a copy, as in ".npmrc copy 2" and ".npmrc (1)".
-var copyMark = regexp.MustCompile(`(?: -)? copy\b(?: \d+)?| \((?:copy|\d+)\)`)
+var copyMark = lazyregexp.New(`(?: -)? copy\b(?: \d+)?| \((?:copy|\d+)\)`)
 
 // original returns the name of the file that base is a copy of, or base itself. Emacs saves NAME as #NAME#.
 func original(base string) string {
@@ -73,14 +74,14 @@ func original(base string) string {
 }
 
 var (
-	keyBlock = regexp.MustCompile(`(?m)^-----BEGIN (?:[A-Z0-9 ]+ )?PRIVATE KEY(?: BLOCK)?-----`)
+	keyBlock = lazyregexp.New(`(?m)^-----BEGIN (?:[A-Z0-9 ]+ )?PRIVATE KEY(?: BLOCK)?-----`)
 	keyFiles = []string{".pem", ".key", ".priv", ".crt", ".cer", ".asc", ".txt", ""}
 	packages = []string{"node_modules", "site-packages", "vendor"} // published by others
 )
 
 // gavelCredential matches a token, an exported key or an invitation. Each has over 100 characters after its prefix, so a
 // placeholder in a manual does not match.
-var gavelCredential = regexp.MustCompile(`gavel(?:token|key|invite)1_[\w-]{100}`)
+var gavelCredential = lazyregexp.New(`gavel(?:token|key|invite)1_[\w-]{100}`)
 
 // Personal reports whether a file contains a secret of a kind that people often have among their sources. That is a
 // private key, a password or token in a file such as .env or .npmrc, or a credential of gavel in any file. It judges by the

@@ -2,9 +2,11 @@ package account
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
 	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/escrow"
 )
@@ -39,5 +41,20 @@ func TestAccountsAreListedInOrder(t *testing.T) {
 	}
 	if name := accountName(&gavelv1.Account{Id: samplebuilds.ID(9), Role: escrow.Escrow.String()}); name != "escrow-09090909" {
 		t.Errorf("an escrow is called %q", name)
+	}
+}
+
+// A seller saw only the word "returned" when the treasurer did not know where to pay her.
+func TestThePayoutListExplainsALastPayoutThatWasReturned(t *testing.T) {
+	for states, want := range map[string]bool{"paid returned": true, "returned paid": false} {
+		own := new(gavelv1.BooksResponse)
+		for state := range strings.FieldsSeq(states) {
+			own.Payouts = append(own.Payouts, &gavelv1.Payout{State: state})
+		}
+		var said strings.Builder
+		err := writePayouts(&cli.Terminal{Out: &said, Err: &said}, own, false)
+		if err != nil || strings.Contains(said.String(), "where to pay you") != want {
+			t.Errorf("the list of %s is %q, %v", states, said.String(), err)
+		}
 	}
 }

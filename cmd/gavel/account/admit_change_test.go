@@ -29,7 +29,7 @@ func listOf(operator string, entries ...string) *build.Admit {
 
 // parties takes words as the command does: NAME or KEY.pub, with or without =MACHINE.
 func parties(words string) (all []party) {
-	for _, word := range strings.Fields(words) {
+	for word := range strings.FieldsSeq(words) {
 		word, machine, _ := strings.Cut(word, "=")
 		if name, isFile := strings.CutSuffix(word, ".pub"); isFile {
 			all = append(all, party{Key: key(name), Machine: machine})

@@ -50,7 +50,7 @@ func showAndConfirm(ctx context.Context, call *connect.Call, confirm bool) error
 		}
 		return nil
 	}
-	call.Term.Say("invitations are not listed. One that was revoked or used after the backup works again: gavel cluster invite --revoke ends it")
+	call.Term.Say("an invitation that was revoked or used after the backup works again: see gavel cluster invite --list, and --revoke")
 	if !confirm {
 		call.Term.Say("the farm was restored, and none of these works yet. Remove all that must stay out: gavel account admit --drop, gavel keys revoke, gavel keys token revoke, gavel ci remove, gavel worker remove")
 		call.Term.Say("then let the rest in: gavel account admit --confirm%s", f.Again())

@@ -125,7 +125,7 @@ func (r *AdmissionReport) revokedLines(owner *gavelv1.KeyHistory) []string {
 	var next []string
 	switch {
 	case owner.Role == escrow.Worker.String():
-		next = append(next, "if the machine has a reusable invitation, it can join again with another key, until: gavel cluster invite --revoke INVITATION")
+		next = append(next, "if the machine has a reusable invitation, it can join again with another key, until you revoke that: see gavel cluster invite --list, and --revoke")
 	case a.GetAdmission() == "":
 	case a.Admission != raftfsm.AdmissionMember.String():
 		next = append(next, fmt.Sprintf("to give the account a new key or a new owner, who gets all that it has: gavel keys new NEWKEY, then gavel keys rotate %s NEWKEY", a.Name))

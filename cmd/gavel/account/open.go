@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/logins"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // openCommand returns the command gavel account open, which opens a requester's account.
@@ -60,17 +62,46 @@ admin, and can replace it by your own with gavel keys rotate.`,
 		if err != nil {
 			return err
 		}
-		_, err = f.Do(ctx, build.TypeOpen, &build.Open{Key: own.PublicPKIX(), Name: call.Args[0]})
-		if nameIsTaken(ctx, f, err) {
-			return cli.NotDone("no account was opened", fmt.Errorf("%w. Choose another name. If a stranger has taken your name, the farm's admin can give you that account: see gavel account open --help", err))
+		if err := Open(ctx, f, call.Term, own, call.Args[0]); err != nil {
+			return err
 		}
-		if err != nil {
-			return cli.NotDone("no account was opened", err)
-		}
-		call.Term.Say("account %s is open", call.Args[0])
 		Newcomer(ctx, f, call.Term, own)
 		return nil
 	})
+}
+
+// Open opens an account for the key with which f is connected.
+func Open(ctx context.Context, f *client.Farm, term *cli.Terminal, own *logins.Key, name string) error {
+	_, err := f.Do(ctx, build.TypeOpen, &build.Open{Key: own.PublicPKIX(), Name: name})
+	if nameIsTaken(ctx, f, err) {
+		return cli.NotDone("no account was opened", fmt.Errorf("%w. Choose another name. If a stranger has taken your name, the farm's admin can give you that account: see gavel account open --help", err))
+	}
+	if err != nil {
+		return cli.NotDone("no account was opened", err)
+	}
+	term.Say("account %s is open", name)
+	return nil
+}
+
+// HowToPay returns the step that gives an account credits.
+func HowToPay(own *gavelv1.BooksResponse, amount escrow.Credits) string {
+	if len(own.Treasurer) == 0 {
+		return fmt.Sprintf("ask the farm's admin to run: gavel account mint %s %s", own.Name, amount)
+	}
+	return fmt.Sprintf("pay %s credits to the farm's treasurer, with the reference %s", amount, own.Name)
+}
+
+// SayHowToBuy tells the owner of an empty account how to get credits. It prints nothing if the farm sells no builds, or
+// does not answer.
+func SayHowToBuy(ctx context.Context, f *client.Farm, term *cli.Terminal) {
+	info, err := f.Info(ctx)
+	if err != nil || !slices.ContainsFunc(info.Pools, sells) {
+		return
+	}
+	if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true}); err == nil && own.Available == 0 {
+		term.Say("%s has no credits. To begin, %s", own.Name, HowToPay(own, 100*escrow.One))
+		term.Say("gavel account shows when the credits have arrived. Then build with: gavel submit --output FILE DIR -- COMMAND")
+	}
 }
 
 // nameIsTaken reports whether the farm has refused to open an account because of its name. The farm uses the same code

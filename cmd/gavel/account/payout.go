@@ -30,8 +30,8 @@ such as 12.5, or all. The credits are held until the account owes no fines and
 the builds that it works on now have settled. Then the treasurer's bank pays
 them, or they return to the account.
 
-  gavel account payout all --farm gavel-worker
-  gavel account payout list --farm gavel-worker
+  gavel account payout all
+  gavel account payout list
 
 The log is public, so a payout names no bank details. Tell them to the treasurer
 before the first one. gavel worker unstake makes a stake available.` + ofOwner + ofRepetition,
@@ -118,7 +118,13 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 		}
 		t.Row(p.Reference, p.Account, escrow.Credits(p.Amount), ui.Cell{Text: p.Asked.Format(time.RFC3339), Shown: ui.Age(p.Asked) + " ago"}, p.State)
 	}
-	return t.Print(term)
+	if err := t.Print(term); err != nil {
+		return err
+	}
+	if list[len(list)-1].State == build.PayoutReturned.String() {
+		term.Say("a returned payout was not paid, and its credits are back in the account. The treasurer may not know where to pay you: tell her, then ask again with gavel account payout")
+	}
+	return nil
 }
 
 // leastReference is the minimum number of characters that must be given of a payout's reference.

@@ -28,8 +28,8 @@ type owner struct {
 const ofOwner = `
 
 The account is that of your key. --from NAME takes the key of that name from the
-farm's directory. On a machine that ran gavel worker join, give the worker's
-directory as --farm.`
+farm's directory. On a seller's machine the account is that of the worker. After
+gavel worker join, give the worker's directory as --farm.`
 
 func (o *owner) flags(c *cobra.Command) {
 	c.Flags().StringVar(&o.from, "from", "", "act for the account of this `NAME`, with its key in the farm's directory")

@@ -35,7 +35,6 @@ func TreasurerCommand() *cobra.Command {
 that ask for a payout. The farm keeps the books and holds no money.
 
   gavel up --farm farm --treasurer new &
-  gavel treasurer folder bank init
   gavel treasurer run --folder bank --farm farm
 
 docs/guides/MARKET.md is the manual.`,
@@ -166,8 +165,9 @@ run at once with the same bank.
   gavel treasurer run --folder bank --farm farm
   gavel treasurer run --bank ./mybank --farm farm -- --config mybank.conf
 
---folder takes a folder that gavel treasurer folder DIR init has made. A PROGRAM
-of your own is called in two ways, and prints lines of JSON:
+--folder makes the folder if the farm has had no deposit yet. Later only gavel
+treasurer folder DIR init makes one, because a new folder knows no earlier payout.
+A PROGRAM of your own is called in two ways, and prints lines of JSON:
 
   PROGRAM ARGUMENT... incoming
     {"reference":"2026-12-0042","account":"alice","amount":"100"}
@@ -188,6 +188,9 @@ later. Correct the name, or book the payment with gavel account deposit.`,
 		}
 		r.asJSON = call.JSON
 		return asTreasurer(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+			if err := r.openFolder(ctx, call.Term, f); err != nil {
+				return err
+			}
 			return r.loop(ctx, call.Term, &payments.Treasurer{Farm: booksOf(f), Bank: program, Dir: r.misnamedDir(f)})
 		})
 	})
@@ -212,9 +215,6 @@ func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error)
 	case r.every <= 0 || r.timeout <= 0:
 		return p, cli.Usage("--every and --timeout need a time above 0, such as 10s")
 	case r.folder != "":
-		if err := (bank.Folder{Dir: r.folder}).Check(); err != nil {
-			return p, cli.Refused(err)
-		}
 		r.program, err = os.Executable()
 		args = []string{"treasurer", "folder", "--", r.folder}
 	default:
@@ -224,6 +224,33 @@ func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error)
 	}
 	p.Command = append([]string{r.program}, args...)
 	return p, err
+}
+
+// openFolder checks the folder of --folder, and says how the treasurer uses it. It makes the folder only for a farm that
+// has had no deposit. Later a mistyped name would give a bank that has forgotten its payouts, and could pay one twice.
+func (r *treasurerRun) openFolder(ctx context.Context, term *cli.Terminal, f *client.Farm) error {
+	if r.folder == "" {
+		return nil
+	}
+	folder := bank.Folder{Dir: r.folder}
+	if missing := folder.Check(); missing != nil {
+		ledger, _, err := ReadLedger(ctx, f)
+		if err != nil {
+			return err
+		}
+		if ledger.Minted > 0 {
+			return cli.Refused(fmt.Errorf("the farm has had deposits, so check the folder's name. %w", missing))
+		}
+		if err := folder.Init(); err != nil {
+			return cli.Refused(fmt.Errorf("creating the bank folder: %w", err))
+		}
+	}
+	if !r.once {
+		for _, step := range folder.Steps() {
+			term.Say("%s", step)
+		}
+	}
+	return nil
 }
 
 // misnamedDir returns the directory for payments.Treasurer.Dir. A bank's folder has it, so that all its treasurers share it.

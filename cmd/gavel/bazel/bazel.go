@@ -9,8 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
@@ -178,7 +178,7 @@ func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokenclient.Ord
 		return withStatus(ctx, exitNoFarm, err)
 	}
 	defer stop()
-	id := uuid.NewString()
+	id := uuid.NewV4().String()
 	r.bazel.Defaults = []string{fmt.Sprintf("--jobs=%d", jobsFor(slots)), fmt.Sprintf("--remote_retries=%d", retries)}
 	r.bazel.Forced = []string{"--remote_executor=grpc://" + proxy.address, "--remote_cache=grpc://" + proxy.address, "--build_request_id=" + id, "--noremote_upload_local_results"}
 	r.farm = farm

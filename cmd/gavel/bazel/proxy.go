@@ -15,7 +15,9 @@ import (
 
 	"gavel/api/action"
 	"gavel/api/client"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/grpctuning"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/bazel/buildevents"
@@ -178,7 +180,8 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 	}
 	defer notes.Flush()
 	var running proxyserver.Executions
-	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.Count)})...)
+	tuning := grpctuning.Server(farmtls.Loopback(listener.Addr().String()))
+	g := grpc.NewServer(slices.Concat(tuning, tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.Count)})...)
 	valid, end := context.WithCancelCause(ctx) // ends with the order
 	defer end(nil)
 	var until time.Time

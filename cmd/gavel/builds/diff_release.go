@@ -136,6 +136,9 @@ func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string,
 			term.Say("%s", line)
 		}
 		term.Say("gavel now builds the commit in a sandbox, to explain the rest, and may download the packages of its lock files. --no-build stops before that")
+		if err := cli.Finishing(ctx); err != nil { // a sandbox must be taken down
+			return nil, err
+		}
 		if err := build(ctx, term, l, f.jobFile, f.image); err != nil {
 			l.Build.Obstacle = err.Error()
 		}

@@ -18,6 +18,7 @@
 //	diff.go            gavel diff of a build's results, of files or of directories
 //	download.go        gavel download
 //	init.go            gavel init
+//	init_write.go      the files that it writes: gavel.toml and Python's pins
 //	logs.go            gavel logs
 //	quote.go           gavel quote
 //	wait.go            gavel wait

@@ -86,7 +86,7 @@ inputs, with their commands and environment unless those are withheld.`,
 
 // withStage calls use with a temporary directory for a download.
 func withStage(use func(stage string) error) error {
-	stage, err := os.MkdirTemp("", "gavel-download-")
+	stage, err := atomicdir.Scratch("gavel-download")
 	if err != nil {
 		return fmt.Errorf("making a directory for the download: %w", err)
 	}

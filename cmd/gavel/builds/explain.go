@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -21,8 +21,11 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/internal/base/lazyregexp"
+	"gavel/internal/base/retry"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/bazel/explain"
+	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
@@ -110,8 +113,8 @@ type step struct {
 }
 
 var (
-	stepForm       = regexp.MustCompile(`^([0-9a-fA-F]{8,64})(?:(?:/action)?/([0-9]{1,4}))?$`)
-	invocationPath = regexp.MustCompile(`/bazel/([^/]+)(?:/console|/action/([0-9a-f]+))?/?$`)
+	stepForm       = lazyregexp.New(`^([0-9a-fA-F]{8,64})(?:(?:/action)?/([0-9]{1,4}))?$`)
+	invocationPath = lazyregexp.New(`/bazel/([^/]+)(?:/console|/action/([0-9a-f]+))?/?$`)
 )
 
 // parseStep parses BUILD or BUILD/N. It returns nil for any other text.
@@ -242,7 +245,7 @@ func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanati
 }
 
 // askAbout requests the explanation for a build or a job. It asks about a job as part of its run, because only the
-// run's record shows whether the job came from the cache. The farm gets that record when the run ends, so until then
+// run's record shows whether the job came from the cache. The farm gets that record when the job ends, so until then
 // askAbout asks about the job's build.
 func askAbout(ctx context.Context, f *client.Farm, found connect.FoundBuild) (*gavelv1.Explanation, error) {
 	if found.Job != "" {
@@ -279,10 +282,11 @@ func refused(err error) error {
 }
 
 func showExplanation(term *cli.Terminal, e *gavelv1.Explanation) {
+	run, step := display.Nouns(e.Invocation)
 	if e.Invocation == "" {
 		term.Print("%s (build %s)", e.Title, client.ShortID(e.Build))
 	} else {
-		term.Print("%s (invocation %s): %s ran, %d came from the cache", e.Title, shortInvocation(e.Invocation), words.Count(e.Executed, "action"), e.Cached)
+		term.Print("%s (%s %s): %s ran, %d came from the cache", e.Title, run, shortInvocation(e.Invocation), words.Count(e.Executed, step), e.Cached)
 	}
 	for _, c := range e.Causes {
 		term.Print("\n%s", term.Paint(cli.Bold, c.Sentence))
@@ -297,11 +301,11 @@ func showExplanation(term *cli.Terminal, e *gavelv1.Explanation) {
 		term.Print("\nand %s", words.Count(e.MoreCauses, "more cause"))
 	}
 	if own := explain.OwnChanges(e, shownChanges); own != nil {
-		term.Print("\nThe action itself differs in this:\n  %s", strings.Join(own, "\n  "))
+		term.Print("\nThe %s itself differs in this:\n  %s", step, strings.Join(own, "\n  "))
 	}
 	switch {
 	case e.EarlierInvocation != "":
-		term.Print("\nCompared with invocation %s", shortInvocation(e.EarlierInvocation))
+		term.Print("\nCompared with %s %s", run, shortInvocation(e.EarlierInvocation))
 	case e.EarlierBuild != "":
 		term.Print("\nCompared with build %s. To compare the outputs too:\n  gavel diff %[1]s %s", client.ShortID(e.EarlierBuild), client.ShortID(e.Build))
 	}
@@ -325,4 +329,39 @@ func examples(c *gavelv1.Cause) string {
 		return "For example " + strings.Join(names, ", ")
 	}
 	return strings.Join(names, ", ")
+}
+
+const (
+	// lateNotes is the extra time, beyond the usual delay, that the records (notes) of an invocation may need to reach a
+	// busy farm.
+	lateNotes = 2 * time.Second
+	askEvery  = 200 * time.Millisecond
+)
+
+// unknownError says that the farm has no such invocation or action.
+type unknownError struct{ error }
+
+func (e unknownError) Unwrap() error { return e.error }
+
+func unknown(err error) error { return cli.Refused(unknownError{err}) }
+
+// whenNoted calls ask after the records (notes) of a just-finished invocation have had time to reach the farm, and
+// retries briefly while the invocation is unknown.
+//
+// Bazel exits without waiting for these records. An earlier query would miss the invocation's last actions, or be
+// answered for the previous invocation.
+func whenNoted(ctx context.Context, q query, ask func() (*gavelv1.Explanation, error)) (*gavelv1.Explanation, error) {
+	if q.build != nil && q.invocation == "" { // a build needs no notes
+		return ask()
+	}
+	if !retry.Pause(ctx, buildevents.NotesPause+askEvery) {
+		return nil, ctx.Err()
+	}
+	for deadline := time.Now().Add(lateNotes); ; {
+		e, err := ask()
+		_, lacking := errors.AsType[unknownError](err)
+		if !lacking || !time.Now().Before(deadline) || !retry.Pause(ctx, askEvery) {
+			return e, err
+		}
+	}
 }

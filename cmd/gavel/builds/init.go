@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -22,7 +20,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
@@ -31,7 +28,6 @@ import (
 	"gavel/internal/project/jobfile"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/trialfarm"
-	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -43,14 +39,30 @@ type InitFlags struct {
 	outputs   []string
 	json      bool
 	write     bool
+	pin       bool
 }
 
-// InitReport is the output of gavel init --json: the detected project and the command that builds it.
+// InitReport is the output of gavel init --json. Its own fields are those of the first part.
 type InitReport struct {
+	*InitPart
+	Parts   []*InitPart       `json:"parts"`
+	LeftOut []detect.Omission `json:"left_out"`
+}
+
+// InitPart is a detected project and the command that builds it.
+type InitPart struct {
 	*detect.Project
 	Submit      []string `json:"submit"`       // the whole command
 	Image       string   `json:"image"`        // that the command names; empty for the machine's own tools
 	ImageSource string   `json:"image_source"` // for gavel image add, if the farm does not have the image yet
+
+	found    string   // says where the tools are
+	messages []string // the user must read these
+	pin      string   // the command that must first pin its Python packages, if any
+}
+
+func (r *InitPart) say(format string, args ...any) {
+	r.messages = append(r.messages, fmt.Sprintf(format, args...))
 }
 
 func InitCommand() *cobra.Command {
@@ -68,7 +80,8 @@ builds it. Everything else goes to standard error, so a shell can run it:
 
 It reads files such as go.mod, Cargo.toml, package.json, pyproject.toml,
 CMakeLists.txt, WORKSPACE, Makefile and build.sh, and runs nothing of the project.
-If there are several, it takes the most specific one and names the others.
+Of several, it takes the one with the tests. Directories below with such files are
+parts, with jobs such as go-test. It names what it leaves out, such as examples.
 
 The command names an --image if the farm has one with the tools that the build
 needs, as far as its name or source says so. It needs none if the farm runs on
@@ -89,7 +102,7 @@ git = false, so that the cache can serve it at other commits.
   C, C++  an archive of the installed tree, and the source archive
   Python  the wheel and the sdist
   Rust    an archive of the programs, or the crate of a library
-  npm     the package
+  npm     the packages that are not private
 With --output, a release has those outputs instead.
 
 It pins the image by its digest, and writes the table [release] with this farm
@@ -107,6 +120,11 @@ Exit status:
 			return nil
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if f.pin {
+				if err := f.writePins(ctx, cli.NewTerminal(c), append(args, ".")[0]); err != nil || !f.write && !f.json {
+					return err
+				}
+			}
 			return f.run(ctx, cli.NewTerminal(c), append(args, ".")[0])
 		}),
 	}
@@ -115,124 +133,140 @@ Exit status:
 	c.Flags().StringArrayVar(&f.outputs, "output", nil, "a file or directory that the build makes, by its `PATH` relative to DIR; repeat it for more (default: what the project's files show)")
 	c.Flags().StringVar(&f.image, "image", "", "build in the farm's image with this `NAME` (default: one that is known to have the tools)")
 	c.Flags().BoolVar(&f.write, "write", false, "write the jobs into DIR/gavel.toml, which must not exist, and print no command")
+	c.Flags().BoolVar(&f.pin, "pin", false, "let pip choose the Python packages that the build and the tests need, and write them with their hashes into DIR")
 	c.Flags().BoolVar(&f.json, "json", false, "print what was found as JSON")
 	return c
 }
 
 func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) error {
-	p, err := detect.Look(dir, f.outputs...)
+	repo, err := detect.LookAll(dir, f.outputs...)
 	if err != nil {
 		return err
 	}
-	if _, err := client.NewOrder(dir, p.Command, p.Outputs...); err != nil { // submit would refuse it
-		return err
-	}
-	term.Say("%s says how it is built", p.File)
-	if f.write && p.Release != nil {
-		p.Tools = p.Release.Tools
-	}
-	r := &InitReport{Project: p}
 	has, err := f.fetchOffer(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err != nil {
 		term.Say("the farm's images are unknown: %v", err)
 	}
-	r.Image = f.image
-	if f.image == "" && f.write {
-		f.addTestTools(ctx, p, has)
-	}
-	if f.image == "" {
-		f.chooseImage(ctx, term, r, has)
-	} else if f.image != sandbox.HostRoot && has.image(f.image) == nil {
+	if f.image != "" && f.image != sandbox.HostRoot && has.image(f.image) == nil {
 		return cli.Refused(fmt.Errorf("--image %q: no farm with that image was found. `gavel image list` shows a farm's images", f.image))
 	}
-	if len(p.Others) > 0 {
-		term.Say("other files here that say how something is built are not used: %s", strings.Join(p.Others, ", "))
+	var parts []*InitPart
+	for _, p := range repo.Parts {
+		if _, err := client.NewOrder(filepath.Join(dir, p.Dir), p.Command, p.Outputs...); err != nil { // submit would refuse it
+			return err
+		}
+		parts = append(parts, f.prepare(ctx, dir, p, has))
 	}
-	for _, note := range p.Notes {
-		term.Say("%s", note)
-	}
-	r.Submit = append([]string{programName(), "submit"}, f.farmAndKeyArgs()...)
+	parts = leaveOutUnbuildable(repo, parts)
+	describeParts(term, repo, parts)
 	if has.cpus > 0 {
 		term.Say("the build asks for %s, which every worker of the pool has. More can be faster, and cost more", words.Count(has.cpus, "processor"))
-		r.Submit = append(r.Submit, "--cpus", strconv.Itoa(has.cpus))
 	}
-	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
+	if ctx.Err() != nil { // an interrupted look at the machine has found no tools
+		return ctx.Err()
+	}
 	if f.write {
-		if err := f.writeJobs(term, dir, r, has); err != nil {
+		if err := f.writeJobs(term, dir, repo, parts, has); err != nil {
 			return err
 		}
 	}
 	if f.json {
-		return json.NewEncoder(term.Out).Encode(r)
+		return json.NewEncoder(term.Out).Encode(InitReport{parts[0], parts, append([]detect.Omission{}, repo.LeftOut...)})
 	}
 	if f.write {
 		return nil
 	}
-	_, err = fmt.Fprintln(term.Out, detect.Line(r.Submit)) // never broken into lines: a shell reads it
+	var commands []string
+	for _, r := range parts {
+		commands = append(commands, detect.Line(r.Submit)) // never broken into lines: a shell reads it
+	}
+	_, err = fmt.Fprintln(term.Out, strings.Join(commands, " &&\n"))
 	return err
 }
 
-// writeJobs writes the project's gavel.toml.
-func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has farmOffer) error {
-	image, pinned := r.Image, has.image(r.Image)
-	if pinned != nil {
-		image = pinned.Digest
+// prepare chooses the image and the command for one part of the repository in dir.
+func (f *InitFlags) prepare(ctx context.Context, dir string, p *detect.Project, has farmOffer) *InitPart {
+	if f.write && p.Release != nil {
+		p.Tools = p.Release.Tools
 	}
-	jobs, published := detect.DraftJobs(r.Project, image)
-	if r.Test != nil { // it publishes nothing, but a release stops if it fails
-		published = append(published, detect.TestJob)
+	r := &InitPart{Project: p, Image: f.image}
+	if f.image == "" && f.write {
+		f.addTestTools(ctx, p, has)
 	}
+	if f.image == "" {
+		f.chooseImage(ctx, r, has)
+	}
+	f.providePackages(ctx, filepath.Join(dir, p.Dir), r)
+	if f.write {
+		p.OmitNeedlessBuild()
+	}
+	if len(p.Others) > 0 {
+		r.say("other files here that say how something is built are not used: %s", strings.Join(p.Others, ", "))
+	}
+	r.messages = append(r.messages, p.Notes...)
+	if f.write {
+		f.explainTests(r)
+	}
+	r.Submit = append([]string{programName(), "submit"}, f.farmAndKeyArgs()...)
 	if has.cpus > 0 {
-		for _, j := range jobs {
-			j.Options = append(j.Options, jobfile.Option{Flag: "cpus", Value: strconv.Itoa(has.cpus)})
+		r.Submit = append(r.Submit, "--cpus", strconv.Itoa(has.cpus))
+	}
+	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
+	return r
+}
+
+// leaveOutUnbuildable returns the parts without those below the top that need a new image, unless all parts need one.
+// The jobs of the other parts then work at once.
+func leaveOutUnbuildable(repo *detect.Repository, parts []*InitPart) []*InitPart {
+	if !slices.ContainsFunc(parts, func(r *InitPart) bool { return r.ImageSource == "" }) {
+		return parts
+	}
+	return slices.DeleteFunc(parts, func(r *InitPart) bool {
+		if r.ImageSource == "" || r.Dir == "." {
+			return false
+		}
+		repo.LeaveOut(r.Project, r.messages[0])
+		return true
+	})
+}
+
+// describeParts prints what was found, and what is left out. A message that several parts share is printed once.
+func describeParts(term *cli.Terminal, repo *detect.Repository, parts []*InitPart) {
+	var files, messages []string
+	dirs := map[string][]string{}
+	for _, r := range parts {
+		files = append(files, r.File)
+		where := r.Dir
+		if where == "." {
+			where = r.File
+		}
+		for _, message := range r.messages {
+			if dirs[message] == nil {
+				messages = append(messages, message)
+			}
+			dirs[message] = append(dirs[message], where)
 		}
 	}
-	text, err := jobfile.Write(jobs...)
-	released, loose := has.release != nil && !has.weak, r.Tree && r.Release == nil
-	if released {
-		for _, name := range published {
-			has.release.Jobs = append(has.release.Jobs, &jobfile.Job{Name: name})
+	if len(parts) > 1 {
+		term.Say("found %d parts: %s", len(parts), strings.Join(files, ", "))
+	} else {
+		term.Say("%s says how it is built", files[0])
+	}
+	if len(parts) == 1 && parts[0].found != "" {
+		term.Say("%s", parts[0].found)
+	}
+	for _, message := range messages {
+		if len(parts) > 1 || parts[0].Dir != "." {
+			message = words.Paths(dirs[message]) + ": " + message
 		}
-		has.release.Images = detect.ImageAddresses(pinned)
-		has.release.Recipe, has.release.Flat, has.release.VaryClock = recipe.Version, true, true
-		if loose {
-			has.release.Names = "{path}"
-		}
-		text = append(text, has.release.Text()...)
+		term.Say("%s", message)
 	}
-	name := filepath.Join(dir, jobfile.Name)
-	if err == nil {
-		err = durable.File{Temp: ".gavel-*", Mode: durable.Ordinary, New: true}.Write(name, text)
+	for _, line := range repo.Omissions() {
+		term.Say("%s", line)
 	}
-	if errors.Is(err, fs.ErrExist) {
-		return cli.Refused(fmt.Errorf("%s exists already, and was not changed: remove it to get a new one", name))
-	}
-	if err != nil {
-		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
-	}
-	if r.Release != nil {
-		for _, note := range r.Release.Notes {
-			term.Say("%s", note)
-		}
-	}
-	f.explainRebuilds(term, r, has)
-	f.explainTests(term, r)
-	if has.release == nil {
-		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["%s"], farm = "CLUSTER" and account = "ACCOUNT": `+"`gavel release --help` explains it",
-			strings.Join(published, `", "`))
-	}
-	if released && loose {
-		term.Say("a release page has no directories or links, so a release names each file by its path, with - for /. To publish the tree, let the job pack it into an archive, or remove flat and names from [release]")
-	}
-	next := append([]string{programName(), "run"}, f.farmAndKeyArgs()...)
-	if name != jobfile.Name {
-		next = append(next, "--file", name)
-	}
-	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), detect.Line(next))
-	if released {
-		term.Say("for a release: commit it, tag the commit, and run `%s`", detect.Line(slices.Concat([]string{programName(), "release"}, f.farmAndKeyArgs())))
-	}
-	return nil
 }
 
 // addTestTools adds the tools that only the tests need to the project's tools. If the farm can build the project but
@@ -267,41 +301,6 @@ func (f *InitFlags) addTestTools(ctx context.Context, p *detect.Project, has far
 	p.Test = nil
 }
 
-// explainTests says what the job for the tests leaves out, or why there is no such job.
-func (f *InitFlags) explainTests(term *cli.Terminal, r *InitReport) {
-	if r.Test == nil {
-		term.Say("no job runs the tests, because %s", r.Untested)
-		term.Say("to run tests, add a job to %s and to its [release], or remove the file and run gavel init --write again", jobfile.Name)
-		return
-	}
-	if f.image != "" && len(r.Test.Tools) > 0 {
-		term.Say("the job test needs %s in its image", listTools(r.Test.Tools))
-	}
-	for _, note := range r.Test.Notes {
-		term.Say("%s", note)
-	}
-}
-
-// explainRebuilds says whether other people could rebuild a release made with the jobs in the new gavel.toml.
-func (f *InitFlags) explainRebuilds(term *cli.Terminal, r *InitReport, has farmOffer) {
-	const again = "remove " + jobfile.Name + ", and run gavel init --write again"
-	pinned := has.image(r.Image)
-	switch addresses := detect.ImageAddresses(pinned); {
-	case has.weak:
-		term.Say("%s gets no table [release], because %v", jobfile.Name, trialfarm.Lacks("releases"))
-	case len(addresses) > 0:
-		term.Say("the jobs pin image %s by its digest, and others get it from %s to rebuild a release", r.Image, addresses[0])
-	case pinned != nil:
-		term.Say("the jobs pin image %s by its digest. No registry has that image, so others can rebuild a release only if you make it with --with-inputs", r.Image)
-	case r.Image == "" || r.Image == sandbox.HostRoot:
-		term.Say("the jobs have no image. That is enough for a release, but others need the same tools to rebuild it")
-		term.Say("to give them the tools, add image %s", f.imageAdvice(r.Project, has))
-		term.Say("then %s", again)
-	default:
-		term.Say("a release needs the image's digest and address, which are not known yet. Add the image, %s", again)
-	}
-}
-
 // farmAndKeyArgs returns the flags that name the farm and the account, for the commands that init prints.
 func (f *InitFlags) farmAndKeyArgs() (args []string) {
 	if f.farm != "" {
@@ -328,38 +327,17 @@ func programName() string {
 	return "gavel"
 }
 
-// farmOffer describes the images and the sandbox that a farm provides for builds.
-type farmOffer struct {
-	images []detect.Image
-	here   bool // it runs on this machine, and shows builds the machine's tools
-
-	records []*gavelv1.Image // of images
-	cpus    int              // the processors to ask for; 0 if a command gets all of them without asking
-	weak    bool             // the farm has only the weak sandbox
-	release *jobfile.Release // with the farm and the account; nil if no farm was reached
-}
-
-// image returns the farm's image with the given name or digest, or nil if there is none.
-func (o farmOffer) image(name string) *gavelv1.Image {
-	for _, i := range o.records {
-		if i.Digest == name || slices.Contains(i.Names, name) {
-			return i
-		}
-	}
-	return nil
-}
-
-// chooseImage selects the image for a project, stores it in r, and prints the reason for the choice.
-func (f *InitFlags) chooseImage(ctx context.Context, term *cli.Terminal, r *InitReport, has farmOffer) {
+// chooseImage selects the image for a project, stores it in r, and notes the reason for the choice.
+func (f *InitFlags) chooseImage(ctx context.Context, r *InitPart, has farmOffer) {
 	if r.Image = r.ImageFor(has.images); r.Image != "" && len(r.Tools) > 0 {
-		term.Say("image %s has %s", r.Image, listTools(r.Tools))
+		r.found = fmt.Sprintf("image %s has %s", r.Image, listTools(r.Tools))
 		return
 	}
 	r.Image = ""
 	lacking := r.OnMachine(ctx)
 	if has.here && len(lacking) == 0 {
 		if len(r.Tools) > 0 {
-			term.Say("this machine has %s, so the build needs no image", listTools(r.Tools))
+			r.found = fmt.Sprintf("this machine has %s, so the build needs no image", listTools(r.Tools))
 		}
 		return
 	}
@@ -368,7 +346,7 @@ func (f *InitFlags) chooseImage(ctx context.Context, term *cli.Terminal, r *Init
 		why = describeLack(lacking[0])
 	}
 	r.Image, r.ImageSource = r.Proposal(has.images)
-	term.Say("%s. First add image %s", why, f.imageAdvice(r.Project, has))
+	r.say("%s. First add image %s", why, f.imageAdvice(r.Project, has))
 }
 
 // imageAdvice returns a text that suggests an image with a project's tools, and the command that adds the image to the
@@ -408,6 +386,27 @@ func describeLack(l detect.Lacks) string {
 		return fmt.Sprintf("builds do not see %s, so the %s of this machine does not work there", l.Hidden, l.Program)
 	}
 	return "this machine has no " + l.Program
+}
+
+// farmOffer describes the images and the sandbox that a farm provides for builds.
+type farmOffer struct {
+	images []detect.Image
+	here   bool // it runs on this machine, and shows builds the machine's tools
+
+	records []*gavelv1.Image // of images
+	cpus    int              // the processors to ask for; 0 if a command gets all of them without asking
+	weak    bool             // the farm has only the weak sandbox
+	release *jobfile.Release // with the farm and the account; nil if no farm was reached
+}
+
+// image returns the farm's image with the given name or digest, or nil if there is none.
+func (o farmOffer) image(name string) *gavelv1.Image {
+	for _, i := range o.records {
+		if i.Digest == name || slices.Contains(i.Names, name) {
+			return i
+		}
+	}
+	return nil
 }
 
 // fetchOffer asks the farm for its images and its sandbox. If no farm is configured, it returns the offer of a new farm on

@@ -19,6 +19,9 @@ import (
 
 // SubmitFlags holds the flags of gavel submit.
 type SubmitFlags struct {
+	// Following, unless nil, gets the id of each build that Build begins to wait for.
+	Following func(id [32]byte)
+
 	Farm         string
 	JSON         bool
 	Key          string

@@ -95,16 +95,16 @@ func TestInitAsksForProcessorsThatEveryWorkerHas(t *testing.T) {
 	}
 }
 
-// The image that builds a project may lack pytest. The other jobs then keep that image.
+// The image that builds a project may lack a tool of the tests. The other jobs then keep that image.
 func TestInitLeavesOutTestsWhoseToolsTheFarmLacks(t *testing.T) {
 	for source, tested := range map[string]bool{
-		"debootstrap:trixie?include=python3":                false,
-		"debootstrap:trixie?include=python3,python3-pytest": true,
-		"debootstrap:trixie":                                true, // init proposes one image for all jobs
+		"debootstrap:trixie?include=python3":       false,
+		"debootstrap:trixie?include=python3,cmake": true,
+		"debootstrap:trixie":                       true, // init proposes one image for all jobs
 	} {
-		p := &detect.Project{Kind: "Python", Tools: []detect.Tool{{Program: "python3"}}, Test: &detect.Test{Tools: []detect.Tool{{Program: "pytest"}}}}
+		p := &detect.Project{Kind: "Python", Tools: []detect.Tool{{Program: "python3"}}, Test: &detect.Test{Tools: []detect.Tool{{Program: "cmake"}}}}
 		new(InitFlags).addTestTools(t.Context(), p, farmOffer{images: []detect.Image{{Names: []string{"tools"}, Source: source}}})
-		if (p.Test != nil) != tested || (len(p.Tools) == 2) != tested || strings.Contains(p.Untested, "python3-pytest") == tested {
+		if (p.Test != nil) != tested || (len(p.Tools) == 2) != tested || strings.Contains(p.Untested, "cmake") == tested {
 			t.Errorf("with %s: %+v", source, p)
 		}
 	}
@@ -118,8 +118,10 @@ func TestTheReleaseOfInitNeedsTheTests(t *testing.T) {
 	} {
 		var said strings.Builder
 		dir := t.TempDir()
-		r := &InitReport{Project: &detect.Project{Command: []string{"make"}, Outputs: []string{"app"}, Test: test, Untested: "there are none"}}
-		if err := new(InitFlags).writeJobs(&cli.Terminal{Out: &said, Err: &said}, dir, r, farmOffer{release: &jobfile.Release{}}); err != nil {
+		r := &InitPart{Project: &detect.Project{Dir: ".", Command: []string{"make"}, Outputs: []string{"app"}, Test: test, Untested: "there are none"}}
+		new(InitFlags).explainTests(r)
+		said.WriteString(strings.Join(r.messages, "\n"))
+		if err := new(InitFlags).writeJobs(&cli.Terminal{Out: &said, Err: &said}, dir, &detect.Repository{}, []*InitPart{r}, farmOffer{release: &jobfile.Release{}}); err != nil {
 			t.Fatal(err)
 		}
 		text, err := os.ReadFile(filepath.Join(dir, jobfile.Name))

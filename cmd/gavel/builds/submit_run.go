@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/kballard/go-shellquote"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"gavel/api"
@@ -19,6 +20,8 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/durable"
+	"gavel/internal/deps"
+	"gavel/internal/display/words"
 	"gavel/internal/project/placeoutputs"
 )
 
@@ -43,6 +46,7 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	}
 	report, err := f.Build(ctx, term, farm, order, stream)
 	if report != nil {
+		ExplainUnusedLocks(report, order, lockFlags)
 		err = f.conclude(ctx, term, farm, order, report)
 	}
 	return cmp.Or(err, f.unsaved)
@@ -52,6 +56,9 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, report *client.Report) error {
 	code := report.ExitStatus(f.onUnverified.warn())
 	usable := code == client.ExitDone && len(order.Action.Outputs) > 0
+	if err := cli.Finishing(ctx); err != nil {
+		return err
+	}
 	var unplaced error
 	if f.download {
 		report.NotWritten, unplaced = f.placeResult(ctx, term, farm, order, report, usable)
@@ -76,6 +83,31 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 		return &cli.Exit{Code: code}
 	}
 	return nil
+}
+
+// ExplainUnusedLocks adds to the report of a failed command the lock files that lie beside it, and whose packages it did
+// not get. The tool's own error then speaks only of the network. cure says how to name lock files. It gets those that
+// the order uses too, because a list that is given replaces the one that is inferred.
+func ExplainUnusedLocks(r *client.Report, o *client.Order, cure func(locks []string) string) {
+	if !r.Failed() || o.Whole {
+		return
+	}
+	used := deps.Find(o.Dir, o.Action.Argv)
+	if o.Locks != nil {
+		used, _ = deps.Check(o.Dir, o.Locks) // the submission has checked them
+	}
+	if unused := deps.Unused(o.Dir, o.Action.Argv, used); len(unused) > 0 {
+		r.Reason = words.Sentences(r.Reason, fmt.Sprintf("the build has no network, and did not get the packages of %s. If it needs them, %s", words.Paths(unused), cure(append(used, unused...))))
+	}
+}
+
+// lockFlags says how to give lock files to gavel submit.
+func lockFlags(locks []string) string {
+	var args []string
+	for _, lock := range locks {
+		args = append(args, "--lock", lock)
+	}
+	return "give " + shellquote.Join(args...)
 }
 
 // printEnd prints a build's closing summary or its full report. If whereabouts is not empty, it tells the user where
@@ -121,6 +153,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 	}
 	var first [32]byte // the id of the build that the saved receipt is for
 	var w *follower    // nil unless a build is under way
+	var told [32]byte  // the id that f.Following got last
 	report, err := farm.Run(ctx, order, client.Watch{
 		Placed: func(placed *client.Placed) {
 			f.announce(ctx, term, farm, placed)
@@ -133,7 +166,13 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 			}
 			first, w = placed.ID, follow(ctx, farm, term, placed.ID, "", output)
 		},
-		Changed: func(b *gavelv1.Build) { w.changed(b) },
+		Changed: func(b *gavelv1.Build) {
+			w.changed(b)
+			if f.Following != nil && told != w.id {
+				told = w.id
+				f.Following(told)
+			}
+		},
 		Ended: func(report *client.Report) {
 			w.end(report)
 			if report.Reused && report.Failed() && stream != nil && stream.OnlyNew && stream.Title != "" {

@@ -191,8 +191,7 @@ func unfinished(ctx context.Context, f *client.Farm, id [32]byte, err error) *cl
 	if errors.Is(context.Cause(ctx), errWaited) {
 		return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("build %s did not end within --timeout. The build continues: `gavel wait %s%s` waits again", text, client.ShortID(text), f.Again())}
 	}
-	var gone *cli.Exit
-	if errors.As(Undecided(ctx, f, text, err), &gone) {
+	if gone, ok := errors.AsType[*cli.Exit](Undecided(ctx, f, text, err)); ok {
 		return gone
 	}
 	return &cli.Exit{Code: client.ExitFailed, Err: err}

@@ -3,21 +3,22 @@ package cli
 import (
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
 	// lineCommand matches the start of a GitHub workflow command: "::" after optional white space. It does not require the
 	// second "::", because GitHub's runner accepts that even with invisible characters between the colons.
-	lineCommand = regexp.MustCompile(`^[\s\v\x{85}\pZ]*::`)
+	lineCommand = lazyregexp.New(`^[\s\v\x{85}\pZ]*::`)
 	// innerCommand matches the start of a CI command that takes effect anywhere in a line: ##[ at GitHub, ##vso[ at Azure,
 	// and ##teamcity[.
-	innerCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
+	innerCommand = lazyregexp.New(`##([A-Za-z]*\[)`)
 	// colour matches a colour code, which is the only control sequence that callers may pass. GitLab's commands need other
 	// sequences, so they cannot occur.
-	colour = regexp.MustCompile("\x1b\\[[0-9;:]*m")
+	colour = lazyregexp.New("\x1b\\[[0-9;:]*m")
 )
 
 // Defuse escapes the lines of text that a CI service would run as commands. It puts "> " before a line such as

@@ -5,6 +5,7 @@
 // The files:
 //
 //	exit.go               exit statuses, and the errors that carry them
+//	interrupt.go          the first Ctrl-C ends a client
 //	flags.go              --farm and --key
 //	flags_credits.go      flags that take credits or a bounded integer
 //	flags_values.go       sizes, and the flag --tests

@@ -77,8 +77,7 @@ func emptyFlag(c *cobra.Command) (err error) {
 
 // StatusOf returns the exit status of an error.
 func StatusOf(err error) int {
-	var own *Exit
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*Exit](err); ok {
 		return own.Code
 	}
 	var byFarm *api.RefusedError

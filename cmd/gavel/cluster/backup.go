@@ -24,6 +24,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/plural"
 	"gavel/internal/farmdir"
+	"gavel/internal/money/payments"
 	"gavel/internal/node/backup"
 	"gavel/verify/keys"
 )
@@ -92,6 +93,14 @@ func describe(term *cli.Terminal, file string, h *backup.Head, asJSON bool) erro
 	return nil
 }
 
+// warnOfTreasurersKey tells the user to save the treasurer's key, if the farm's directory has it.
+func warnOfTreasurersKey(term *cli.Terminal, dir farmdir.Dir) {
+	key := dir.Key(payments.TreasurerName)
+	if _, err := os.Stat(key); err == nil {
+		term.Say("keep a copy of %s on another machine. No backup has that key, and a restored farm needs it for payouts", key)
+	}
+}
+
 // checkBackup reads a whole backup, and says what it has.
 func checkBackup(ctx context.Context, call *connect.Call) error {
 	in := source{path: call.Args[0], stdin: call.Command.InOrStdin()}
@@ -147,6 +156,7 @@ func newDownload(ctx context.Context, call *connect.Call, withAdmin bool) (*down
 	if err != nil {
 		return nil, err
 	}
+	warnOfTreasurersKey(call.Term, f.Dir)
 	own := ownFiles(f.Dir, withAdmin)
 	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
 		return nil, cli.Usage("--with-admin-key needs --farm to be a farm's directory that contains keys/admin")

@@ -156,7 +156,8 @@ admitted. That is no fault. Nor is a worker that its operator does not list.
 
 Each fault has a line too: a coordinator's trouble, rules that are too old for
 new builds, keys that are held after a restore, or workers that share a computer
-and can validate each other.
+and can validate each other. In the Helm chart's pod RELEASE-admin, the command
+also asks Kubernetes why no coordinator answers, or why no worker comes.
 
 The exit status is 1 if the coordinators' states differ, with --check if there
 is any fault, and with --can-build unless that pool can build. With --wait it
@@ -180,7 +181,7 @@ waits up to 30s for a coordinator to start, and as long again for these checks.`
 			}
 		}
 		if err != nil {
-			return err
+			return explainSilence(ctx, call, err)
 		}
 		if wait {
 			if err := awaitChange(ctx, f, call.Term); err != nil {
@@ -196,8 +197,9 @@ waits up to 30s for a coordinator to start, and as long again for these checks.`
 			r, err = askCluster(ctx, f)
 		}
 		if err != nil {
-			return err
+			return explainSilence(ctx, call, err)
 		}
+		r.Faults = append(r.Faults, kubernetesFaults(ctx, call, r)...)
 		if call.JSON {
 			err = json.NewEncoder(call.Term.Out).Encode(r)
 		} else {

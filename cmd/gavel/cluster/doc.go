@@ -7,8 +7,11 @@
 //	cluster.go             gavel cluster, and its status
 //	init.go                gavel cluster init
 //	faults.go              the faults and warnings that a cluster's status shows
+//	silence.go             why a farm does not answer, and what Kubernetes knows
 //	invite.go              gavel cluster invite
+//	invite_list.go         its flags --list and --revoke
 //	join.go                gavel cluster join
+//	join_network.go        the network on which a new coordinator reaches the farm
 //	prepare.go             gavel cluster prepare
 //	prepare_kubernetes.go  the same in a pod of the Helm chart
 //	remove.go              gavel cluster remove

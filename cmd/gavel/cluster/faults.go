@@ -20,7 +20,11 @@ func faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 			all = append(all, line)
 		}
 	}
-	if !slices.ContainsFunc(status.Nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" }) && status.Leader == "" {
+	led := slices.ContainsFunc(status.Nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" })
+	if answering, voters := countVoters(status.Nodes); !led && answering < voters && 2*answering <= voters {
+		all = append(all, fmt.Sprintf("the farm has lost its majority: %d of %d coordinators answer. %s", answering, voters, majorityCure))
+	}
+	if !led && status.Leader == "" {
 		all = append(all, "no coordinator leads")
 	}
 	for i, n := range status.Nodes {
@@ -46,6 +50,20 @@ func faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 		all = append(all, printable.Spaced(sentence))
 	}
 	return all, statesDiffer
+}
+
+// countVoters counts the coordinators that vote in Raft, and those of them that answer.
+func countVoters(nodes []*gavelv1.NodeStatus) (answering, voters int) {
+	for _, n := range nodes {
+		if !n.Votes && n.Standing != "" { // earlier releases tell neither, and all their nodes vote
+			continue
+		}
+		voters++
+		if n.State != unreachable {
+			answering++
+		}
+	}
+	return answering, voters
 }
 
 // warnings returns a sentence for each warning of a coordinator, such as an unsafe setting or an expiring certificate.

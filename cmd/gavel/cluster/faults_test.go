@@ -28,3 +28,22 @@ func TestFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultsNameALostMajorityAndItsCure(t *testing.T) {
+	voter := func(state string) *gavelv1.NodeStatus {
+		return &gavelv1.NodeStatus{State: state, Standing: "member", Votes: true}
+	}
+	joining := &gavelv1.NodeStatus{State: unreachable, Standing: "candidate"}
+	for _, c := range []struct {
+		nodes []*gavelv1.NodeStatus
+		want  string
+	}{
+		{[]*gavelv1.NodeStatus{voter("candidate"), voter(unreachable), voter(unreachable)}, "the farm has lost its majority: 1 of 3 coordinators answer. " + majorityCure},
+		{[]*gavelv1.NodeStatus{voter("follower"), voter(unreachable)}, "the farm has lost its majority: 1 of 2 coordinators answer. " + majorityCure},
+		{[]*gavelv1.NodeStatus{voter("candidate"), voter("follower"), voter(unreachable), joining}, "no coordinator leads"},
+	} {
+		if all, _ := faults(&gavelv1.ClusterResponse{Nodes: c.nodes}); all[0] != c.want {
+			t.Errorf("%v: got %q, want first %q", c.nodes, all, c.want)
+		}
+	}
+}

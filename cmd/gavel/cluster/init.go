@@ -49,6 +49,7 @@ coordinator if its disk is lost.`,
 			term := cli.NewTerminal(c)
 			term.Say("%s has founded farm %x", m.Name, id)
 			term.Say("keep a copy of %s on another machine", m.Dir.Key("admin"))
+			warnOfTreasurersKey(term, m.Dir)
 			sayStart(term, &m)
 			term.Say("then, for each further machine: gavel cluster invite --farm %s", shellquote.Join(string(m.Dir)))
 			return nil

@@ -9,17 +9,38 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/internal/base/shortid"
 	"gavel/internal/display/words"
 	"gavel/internal/kube"
+	"gavel/internal/protocol/buildsize"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
+// DefaultStake is the default of gavel up --stake. A build with default terms locks about 14 credits of it.
+const DefaultStake = 100 * escrow.One
+
+// sellerLine returns the command with which a seller uses an invitation. It is empty unless the invitation is for a
+// worker in a pool with prices. It lacks the invitation's text, because standard error often goes into a log.
+func sellerLine(v *invitation.Invitation, pools []*gavelv1.Pool) string {
+	hasPrices := func(p *gavelv1.Pool) bool { return p.Name == v.Pool && p.Lane != build.LaneHouse.String() }
+	if v.Role != escrow.Worker || !slices.ContainsFunc(pools, hasPrices) {
+		return ""
+	}
+	line := fmt.Sprintf("%s INVITATION --rate %s", invitation.UpCommand, buildsize.DefaultRate)
+	if v.Stake > 0 { // a sponsor lends the stake
+		return line
+	}
+	return fmt.Sprintf("%s --stake %s", line, DefaultStake)
+}
+
 // inviteCommand returns the command gavel cluster invite.
 func inviteCommand() *cobra.Command {
-	var worker, reusable bool
+	var worker, reusable, list bool
 	var revoke, release string
 	var reuse client.Reuse
 	var stake cli.Credits
@@ -35,6 +56,7 @@ until it is used or expires. This command needs the admin's key.
   gavel cluster invite --farm farm --worker --operator acme
 
 gavel up --join takes the invitation too. It joins and then runs the machine.
+In a pool with prices, a seller adds --rate and --stake to that command.
 
 Workers of one operator never validate each other in a pool with prices, so name
 the company or person that really controls the machine.
@@ -48,20 +70,37 @@ A reusable invitation is for machines that come and go. Any number may join with
 it, and --at-once of them may be there at one time:
 
   gavel cluster invite --worker --operator acme --reusable --at-once 50
-  gavel cluster invite --revoke INVITATION
 
 While it is valid, builds wait for its workers to come. The record of one that
 has gone expires: its stake goes back to the sponsor, and what it has earned
 beyond the loan goes to --payee.
 
+--list shows the invitations that still admit somebody, without their secrets.
+--revoke takes an id from that list, or the invitation itself:
+
+  gavel cluster invite --list
+  gavel cluster invite --revoke 3f9a1c0b77de
+
+The list lacks an invitation for one machine that was made under rules 13 or by
+gavel 0.8, and any that is newer than the backup of a restored farm. A new
+admin's key ends all invitations.
+
 With --kubernetes the command runs in the Helm chart's pod RELEASE-admin until
 SIGTERM. It takes the admin's key from the Secret RELEASE-keys, and logs in with
 it. It writes the invitation into the Secret RELEASE-invitations, and replaces it
-after a third of its life. It never replaces one that was revoked.`,
+after a third of its life, or when that Secret is deleted. It revokes the one that
+it replaces, and never replaces one that was revoked.`,
 		Args: cli.Wants(),
-	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+	}, connect.Admin, "with --list: print JSON", func(ctx context.Context, call *connect.Call) error {
 		given := call.Command.Flags().Changed
-		if given("revoke") {
+		switch {
+		case list && given("revoke"):
+			return cli.Usage("give either --list or --revoke")
+		case call.JSON && !list:
+			return cli.Usage("--json is for the list of invitations: add --list")
+		case list:
+			return listInvitations(ctx, call)
+		case given("revoke"):
 			return revokeInvitation(ctx, call, revoke)
 		}
 		if reusable {
@@ -99,7 +138,8 @@ after a third of its life. It never replaces one that was revoked.`,
 			return err
 		}
 		term := call.Term
-		if info, err := f.Info(ctx); err == nil && info.Simulated {
+		info, _ := f.Info(ctx) // only for advice
+		if info.GetSimulated() {
 			term.Say("warning: this is a trial farm, which gavel up made on one machine. Its attestations say SIMULATED for ever, also with more machines, and other people's checks count it as one machine. gavel up --machines N makes a real farm")
 		}
 		if v.Stake > 0 {
@@ -113,8 +153,14 @@ after a third of its life. It never replaces one that was revoked.`,
 			}
 			term.Say("run this line on each new worker within %s, or give it to gavel worker --join-file. It admits %s at once; keep it secret", words.Lasting(o.Life), words.Count(reuse.AtOnce, "worker"))
 		}
-		_, err = fmt.Fprintln(call.Term.Out, v.Command()) // the terminal would hide it
-		return err
+		term.Say("its id is %s, for gavel cluster invite --revoke", shortid.Of(v.ID()))
+		if _, err := fmt.Fprintln(term.Out, v.Command()); err != nil { // the terminal would hide it
+			return err
+		}
+		if line := sellerLine(v, info.GetPools()); line != "" && !reusable {
+			term.Say("a seller gives that line's last word to this command instead, with her own numbers: %s", line)
+		}
+		return nil
 	})
 	f := c.Flags()
 	f.DurationVar(&o.Life, "expires", time.Hour, "how long the invitation is valid; a reusable one 720h unless given")
@@ -129,36 +175,7 @@ after a third of its life. It never replaces one that was revoked.`,
 	f.DurationVar(&reuse.ForgetAfter, "forget-after", client.DefaultLinger, "with --reusable: after how long the record of a gone worker expires")
 	f.StringVar(&reuse.Payee, "payee", "", "with --reusable: the `ACCOUNT` that gets an expired worker's own credits (default: the sponsor)")
 	f.StringVar(&release, "kubernetes", "", "with --reusable: keep the invitation valid in a Secret of this Helm `RELEASE`")
-	f.StringVar(&revoke, "revoke", "", "make no invitation, but have this `INVITATION` admit nobody any more; its record from gavel restore works too")
+	f.BoolVar(&list, "list", false, "make no invitation, but list those that still admit somebody")
+	f.StringVar(&revoke, "revoke", "", "make no invitation, but revoke this `INVITATION`: its id, its line, or its record from gavel restore")
 	return c
-}
-
-func revokeInvitation(ctx context.Context, call *connect.Call, text string) error {
-	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee", "kubernetes"} {
-		if call.Command.Flags().Changed(name) {
-			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
-		}
-	}
-	v, err := parseRevoked(text)
-	if err != nil {
-		return cli.Refused(err)
-	}
-	f, err := call.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	if err := f.RevokeInvitation(ctx, v); err != nil {
-		return cli.NotDone("the invitation is not revoked", err)
-	}
-	call.Term.Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
-	return nil
-}
-
-// parseRevoked reads the value of --revoke: an invitation for any role, or its record.
-func parseRevoked(text string) (*invitation.Invitation, error) {
-	if invitation.IsRecord(text) {
-		public, err := invitation.ParseRecord(text)
-		return &invitation.Invitation{JoinInvitation: public}, err
-	}
-	return invitation.ParseAnyRole(invitation.StripCommand(text))
 }

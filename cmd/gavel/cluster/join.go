@@ -89,6 +89,7 @@ type newcomer struct {
 	key     *keys.Signer
 	sealKey *seal.PrivateKey
 	config  *coordinator.Config
+	routes  []route
 }
 
 // join makes this machine a coordinator of the farm that invited it. It writes the keys before it sends them to the
@@ -106,6 +107,12 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
+	}
+	if !before {
+		n.routes = n.findRoutes(ctx)
+		if err := n.advertiseOnRoute(); err != nil {
+			return err
+		}
 	}
 	name, at, public := n.config.Name, n.config.Addresses(), n.sealKey.Public()
 	if err := checkAddress(info, n.key.ID, at.API); err != nil {
@@ -195,7 +202,7 @@ func (n *newcomer) writeStartFiles(ctx context.Context, f *client.Farm, info *ga
 	}
 	n.config.LocalEarly, n.config.LocalDirect = welcome.Early, welcome.Direct
 	for _, p := range welcome.Founders {
-		n.config.Peers = append(n.config.Peers, coordinator.Peer{Name: p.Name, Address: p.Address, RaftAddress: p.RaftAddress})
+		n.config.Peers = append(n.config.Peers, n.onRoute(coordinator.Peer{Name: p.Name, Address: p.Address, RaftAddress: p.RaftAddress}))
 	}
 	public, err := filepath.Abs(n.Dir.Key(farmdir.KeyCluster) + keys.PublicSuffix)
 	if err := errors.Join(err,

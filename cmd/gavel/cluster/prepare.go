@@ -63,7 +63,8 @@ It does the first of these that applies:
 
 The Helm chart gives --kubernetes in place of --invitations. The founder then
 founds a farm only if all other pods say that their volumes are empty, and puts
-the admin's key into the Secret RELEASE-keys. The others join with that key.`,
+the admin's key into the Secret RELEASE-keys. The others join with that key. If
+that Secret has a key already, the farm is lost, and the pods say what to do.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if p.Name == "" || (p.invitations == "") == (p.kubernetes == "") {

@@ -30,12 +30,15 @@ const (
 	podPause = time.Second
 	// ownInvitationLife is enough for the join that follows at once, also with clocks that differ.
 	ownInvitationLife = time.Hour
+	// ownInvitationReuse is how long a pod tries to join with one invitation.
+	ownInvitationReuse = time.Minute
 	// apiTimeout is how long a coordinator that has its farm waits for Kubernetes' API before it starts without.
 	apiTimeout = 30 * time.Second
 )
 
 // pod prepares a coordinator of the Helm chart. It founds a farm only on evidence: every other pod must say that its
-// volume is empty. Silence is no evidence, because all members of a farm may be down.
+// volume is empty. Silence is no evidence, because all members of a farm may be down. Nor does it found a farm beside
+// the keys of a lost one.
 type pod struct {
 	*preparer
 	release *kube.Release
@@ -86,6 +89,10 @@ func (p *pod) hasFarm() bool {
 
 // step does what is possible now. Unless the coordinator can start, an error says what it waits for.
 func (p *pod) step(ctx context.Context) (done bool, err error) {
+	hasKeys, err := p.release.HasKeys(ctx) // first, because a founder writes the keys after it has taken back that it is empty
+	if err != nil {
+		return false, err
+	}
 	pods, err := p.release.Coordinators(ctx)
 	if err != nil {
 		return false, err
@@ -113,9 +120,6 @@ func (p *pod) step(ctx context.Context) (done bool, err error) {
 	if holder := slices.IndexFunc(others, func(c kube.Coordinator) bool { return !c.Empty }); holder >= 0 {
 		return false, fmt.Errorf("%s may have a farm, and %s cannot join it: %w", others[holder].Name, p.Name, silence)
 	}
-	if p.Name != p.founder {
-		return false, errors.New("no coordinator has a farm yet. The first one founds it, or gets it from gavel restore")
-	}
 	// A StatefulSet that was scaled down keeps its claims, and they may have the farm.
 	claim, err := p.release.ClaimFrom(ctx, len(pods))
 	if err != nil {
@@ -123,6 +127,12 @@ func (p *pod) step(ctx context.Context) (done bool, err error) {
 	}
 	if claim != "" {
 		return false, fmt.Errorf("the claim %s may have a farm. Raise coordinators.replicas so that it gets a pod, or delete it", claim)
+	}
+	if hasKeys {
+		return false, p.release.Lost(p.Advertise)
+	}
+	if p.Name != p.founder {
+		return false, errors.New("no coordinator has a farm yet. The first one founds it, or gets it from gavel restore")
 	}
 	return false, p.found(ctx)
 }
@@ -180,17 +190,30 @@ func (p *pod) joinAsAdmin(ctx context.Context, admin *client.Farm, self *kube.Co
 	if err != nil {
 		return err
 	}
+	if answering, voters := countVoters(view.nodes); 2*answering <= voters { // neither a join nor a removal can succeed
+		return p.release.ExplainSilence(ctx, p.Advertise)
+	}
 	if slices.ContainsFunc(view.nodes, func(n *gavelv1.NodeStatus) bool { return p.isFormerSelf(ctx, n) }) {
 		return fmt.Errorf("the farm has a coordinator %[1]s, but this volume is empty. If the former volume is lost, type: "+
 			"kubectl --namespace %[2]s exec deploy/%[3]s-admin -- gavel cluster remove %[1]s", p.Name, p.release.Namespace, p.release.Name)
 	}
-	if p.invited, err = admin.Invite(ctx, &client.Invite{Role: escrow.Coordinator, Life: ownInvitationLife}); err != nil {
+	if err := p.invite(ctx, admin); err != nil {
 		return refusal.Plain(err)
 	}
 	if err := p.sayEmpty(ctx, self, false); err != nil {
 		return err
 	}
 	return p.join(ctx, p.term)
+}
+
+// invite gives this coordinator an invitation. The farm records each one, so a join that fails again and again gets a new
+// one only after ownInvitationReuse.
+func (p *pod) invite(ctx context.Context, admin *client.Farm) (err error) {
+	if p.invited != nil && p.invited.Cluster == admin.Cluster() && time.Until(time.UnixMilli(p.invited.ExpiresWallMillis)) > ownInvitationLife-ownInvitationReuse {
+		return nil
+	}
+	p.invited, err = admin.Invite(ctx, &client.Invite{Role: escrow.Coordinator, Life: ownInvitationLife})
+	return err
 }
 
 // isFormerSelf reports whether a coordinator has this one's name and another key. With the same key, it is an

@@ -75,6 +75,27 @@ func TestThePodOfTheFounderFoundsOnlyBesideEmptyVolumes(t *testing.T) {
 	}
 }
 
+// After the loss of all volumes, the chart founded a new farm without a word, and moved the key that a restore needs.
+func TestNoPodFoundsAFarmBesideTheKeysOfALostOne(t *testing.T) {
+	api := statefulSet(t)
+	const keys = `{"data": {"admin.key": "bG9zdA=="}}`
+	api.Put("secrets/gavel-keys", keys)
+	founder := emptyPod(t, api, 0)
+	wantWaits(t, founder, "may have a farm")
+	wantWaits(t, emptyPod(t, api, 1), "may have a farm")
+	wantWaits(t, emptyPod(t, api, 2), "this farm is lost")
+	wantWaits(t, founder, "this farm is lost")
+	if held := api.Secret("gavel-keys"); string(held["admin.key"]) != "lost" || len(held) != 1 {
+		t.Errorf("the Secret has %q", held)
+	}
+
+	api.Delete("secrets/gavel-keys") // the admin begins anew
+	check(t, founder.run(t.Context()))
+	if !founder.hasFarm() {
+		t.Error("no farm is founded without the keys")
+	}
+}
+
 func TestANewFarmKeepsTheKeysOfTheFormerOne(t *testing.T) {
 	api := statefulSet(t)
 	save := func(p *pod) []byte {

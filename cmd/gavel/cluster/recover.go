@@ -39,6 +39,7 @@ type common struct {
 	log         string // a newer export of the log
 	asJSON      bool
 	restored    bool                    // from a backup
+	movedTo     string                  // the restored coordinator's address, if the backup has another
 	up          *newfarm.Settings       // nil unless the farm is one of gavel up
 	commands    recovery.CompareOptions // for the commands that the report prints; set by plan
 }
@@ -158,7 +159,15 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 		term.Say("nothing was changed, because of --dry-run")
 		return nil
 	}
-	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
+	accept := "gavel cluster accept " + r.ID
+	if o.up == nil { // write has marked the other coordinators of a trial farm
+		accept += " --cluster " + r.Cluster
+	}
+	term.Say("give the id to all workers, users and auditors: %s", accept)
+	if o.up == nil {
+		term.Say("on the farm's other machines, run that line as the user of gavel up, and before it. Their former coordinators then stay down")
+		term.Say("%s", farmdir.UnderSystemd)
+	}
 	term.Say("start the farm with: %s", o.dir.Start())
 	if r.KeysHeld {
 		term.Say("only the admin's key works at first, because the backup may have keys that were revoked or removed later")
@@ -167,12 +176,16 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 		term.Say("workers wait until then, so give a gavel challenge only afterwards")
 	}
 	term.Say("then see if the transparency log waits for a lost blob: %s", o.commands.AsAdmin("cluster", "status", "--check"))
+	if o.movedTo != "" {
+		term.Say("the farm has a new address. After accepting the id, each other machine follows in the same place with: gavel up --join %s", o.movedTo)
+		term.Say("users who have logged in follow with: gavel login %s", o.movedTo)
+	}
 	term.Say("never start the former coordinators from their old directories")
 	if r.Bucket {
 		term.Say("this farm removes no expired file from the bucket. When the former coordinators have stopped for good, run `gavel store gc --claim` with the admin's key")
 	}
 	if o.restored {
-		term.Say("if this restore is only for practice, the real farm goes on: give the id to nobody, and claim no bucket")
+		term.Say("if this restore is only for practice, the real farm goes on: accept the id nowhere, and claim no bucket")
 	}
 	if r.Treasurer {
 		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")

@@ -49,7 +49,7 @@ func printAccess(term *cli.Terminal, a *recovery.Access) {
 	for _, v := range a.Invitations {
 		term.Print("  reusable invitation %s for workers of %s, until %s. Its record is %s", shortid.OfHex(v.ID), v.Operator, v.Until.Format(time.RFC3339), v.Record)
 	}
-	term.Print("  any unexpired invitation of that admin's key that the kept log has not seen used or revoked. Those for one machine cannot be listed")
+	term.Print("  any unexpired invitation of that admin's key that the kept log has not seen used or revoked. gavel cluster invite --list shows those that the kept log has")
 }
 
 func printMembers(term *cli.Terminal, members []recovery.Member) {

@@ -153,6 +153,9 @@ func (r *restoration) restore(ctx context.Context, in source) (*recovery.Report,
 	if r.up == nil {
 		c.Key = r.dir.Key(newfarm.MachineNode) // LoadConfig takes a key that is not there yet for a URI
 	}
+	if at := c.Addresses().API; r.up == nil && at != r.former.Addresses().API {
+		r.movedTo = at
+	}
 	s, err := recovery.Restore(ctx, string(r.dir), head, &c)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"gavel/api/client"
@@ -65,19 +66,10 @@ func awaitChange(ctx context.Context, f *client.Farm, term *cli.Terminal) error 
 
 // pending returns the reason why awaitChange must keep waiting, or "" if there is none.
 func (v *clusterView) pending() string {
-	led, margin := false, 0
-	for _, n := range v.nodes {
-		led = led || n.State == "leader"
-		switch {
-		case !n.Votes && n.Standing != "": // earlier releases tell neither, and all their nodes vote
-		case n.State == unreachable:
-			margin--
-		default:
-			margin++
-		}
-	}
+	led := slices.ContainsFunc(v.nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" })
+	answering, voters := countVoters(v.nodes)
 	switch {
-	case margin <= 0:
+	case 2*answering <= voters:
 		return "no majority of the coordinators answers"
 	case !led || v.info.Leader == "":
 		return "no coordinator leads"

@@ -25,6 +25,7 @@ import (
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/coordinator"
+	"gavel/cmd/gavel/help"
 	"gavel/cmd/gavel/image"
 	"gavel/cmd/gavel/jobs"
 	"gavel/cmd/gavel/keys"
@@ -54,6 +55,9 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		args = []string{"credential-helper", "get"}
 	}
 	root := Root()
+	if asksForCompletion(args) {
+		addCompletions(root)
+	}
 	root.SetArgs(args)
 	out := cli.NewOutput(stdout)
 	root.SetOut(out)
@@ -121,6 +125,10 @@ func withLostOutput(err, lost error) error {
 	return e
 }
 
+// interruptible lists the clients that only read until they submit or write a result. Other commands, such as servers,
+// need their time to shut down.
+var interruptible = []string{"submit", "run", "release", "quote", "init", "explain", "diff", "status", "builds"}
+
 func Root() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "gavel",
@@ -140,11 +148,14 @@ func Root() *cobra.Command {
 		for _, c := range g.commands {
 			c.GroupID = id
 			root.AddCommand(c)
+			if slices.Contains(interruptible, c.Name()) {
+				cli.Interruptible(c)
+			}
 		}
 	}
 	root.AddCommand(cli.VersionCommand())
 	shortenHelp(root)
-	complete(root)
+	root.AddCommand(help.ManualsCommand())
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
 	cli.RefuseSecondValues(root)

@@ -8,20 +8,21 @@ import (
 	"github.com/spf13/pflag"
 
 	"gavel/cmd/gavel/builds"
-	"gavel/cmd/gavel/help"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
 
-// complete adds shell completion to all commands. It completes names by asking the farm, offers the fixed values of
-// flags, and offers files only where a file is expected. It also adds the hidden command that writes manual pages.
-func complete(root *cobra.Command) {
-	root.AddCommand(help.ManualsCommand())
-	completeBelow(root)
+// asksForCompletion reports whether the arguments come from a shell that completes a word.
+func asksForCompletion(args []string) bool {
+	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
 }
 
-func completeBelow(c *cobra.Command) {
+// addCompletions adds shell completion to c and the commands below it. It completes names by asking the farm, offers
+// the fixed values of flags, and offers files only where a file is expected.
+//
+// Cobra keeps a flag's completion in a global table, and with it all commands, until the process ends.
+func addCompletions(c *cobra.Command) {
 	path := pathOf(c)
 	for _, flags := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
@@ -34,7 +35,7 @@ func completeBelow(c *cobra.Command) {
 		c.ValidArgsFunction = argumentCompletion(path, c.Use)
 	}
 	for _, below := range c.Commands() {
-		completeBelow(below)
+		addCompletions(below)
 	}
 }
 

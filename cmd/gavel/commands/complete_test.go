@@ -3,6 +3,7 @@
 package commands_test
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 
@@ -87,5 +88,24 @@ func TestCompletionOffersJobsWithoutAFarm(t *testing.T) {
 		if words, directive := completions(t, command, "te"); strings.Join(words, " ") != "test/gcc test/clang" || directive != noFiles {
 			t.Errorf("gavel %s te<TAB>: %q and %s", command, words, directive)
 		}
+	}
+}
+
+// The test of the promise runs tens of thousands of commands in one process.
+func TestACommandThatHasEndedKeepsNoMemory(t *testing.T) {
+	heapAfter := func(commands int) int64 {
+		for range commands {
+			if code, _, stderr := farmtest.Call(t.Context(), "version"); code != client.ExitDone {
+				t.Fatalf("exit status %d: %s", code, stderr)
+			}
+		}
+		runtime.GC()
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heapAfter(1)
+	if kept := heapAfter(100) - before; kept > 2<<20 {
+		t.Errorf("100 commands keep %d bytes", kept)
 	}
 }

@@ -304,7 +304,7 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 		"audit --farm farm":                   "farm farm/coordinator-2 farm/coordinator-2/tlog",
 		"audit --dir farm/coordinator-2/tlog": "farm/coordinator-2/tlog",
 	} {
-		for _, dir := range strings.Fields(dirs) {
+		for dir := range strings.FieldsSeq(dirs) {
 			mark := filepath.Join(dir, dataformat.Name)
 			must(os.MkdirAll(dir, 0o755))
 			must(os.WriteFile(mark, fmt.Appendln(nil, dataformat.Current+1), 0o644))

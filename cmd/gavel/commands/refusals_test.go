@@ -42,7 +42,7 @@ func TestPoolCreateRefuses(t *testing.T) {
 		{"p --lane lottery --reserve 1", "--reserve has no effect with --lane lottery"},
 	} {
 		args := []string{"pool", "create", "--farm", "nowhere"}
-		for _, a := range strings.Fields(c.args) {
+		for a := range strings.FieldsSeq(c.args) {
 			args = append(args, strings.Trim(a, "'"))
 		}
 		code, _, stderr := farmtest.Call(t.Context(), args...)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 	"gavel/internal/display/words"
 	"gavel/internal/ociimage"
@@ -27,8 +27,8 @@ also while gavel run still waits for that build.`
 const listedJobs = 30
 
 var (
-	idForm    = regexp.MustCompile(`^[0-9a-fA-F]{8,64}$`)
-	hexDigits = regexp.MustCompile(`^[0-9a-fA-F]+$`)
+	idForm    = lazyregexp.New(`^[0-9a-fA-F]{8,64}$`)
+	hexDigits = lazyregexp.New(`^[0-9a-fA-F]+$`)
 )
 
 // BuildFinder is the part of a client.Farm that finds builds.

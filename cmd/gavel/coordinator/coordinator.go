@@ -111,11 +111,14 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			if err := given.Apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
 				return err
 			}
-			if err := checkPrivate(&cfg, config); err != nil {
+			if err := cmp.Or(checkPrivate(&cfg, config), cfg.Superseded()); err != nil {
 				return cli.Refused(err)
 			}
 			return supervisor.RunNode(ctx, ctx, tethered, cli.ReadVersion().Version, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
+				if !tethered && cfg.LogFile != daemon.Stderr {
+					cfg.Host.Say = func(sentence string) { cli.NewTerminal(c).Say("%s: %s", cfg.Name, sentence) }
+				}
 				return coordinator.Run(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
 			})
 		}),

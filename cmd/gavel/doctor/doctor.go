@@ -18,7 +18,6 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/internal/base/sandboxnote"
 	"gavel/internal/base/userinput"
 	"gavel/internal/base/userns"
 	"gavel/internal/installedtools"
@@ -173,7 +172,7 @@ func judge(m machine, d sandbox.Description, failure error) *report {
 		r.Profiles = append(r.Profiles, p.String())
 	}
 	for _, note := range d.Notes {
-		if sandboxnote.Harmless(note) {
+		if sandbox.HarmlessNote(note) {
 			r.Notes = append(r.Notes, note)
 		} else {
 			r.Problems = append(r.Problems, note)

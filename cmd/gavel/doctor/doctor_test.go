@@ -17,7 +17,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/sandboxnote"
 	"gavel/internal/base/userns"
 	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
@@ -41,9 +40,9 @@ func TestJudge(t *testing.T) {
 		want, change string
 	}{
 		"root":                {on: machine{Cgroups: 2}, uid: 1, want: full},
-		"an old kernel":       {on: machine{Cgroups: 2, Systemd: true}, uid: 1, notes: []string{sandboxnote.InputsCopied, sandboxnote.Runtime("runc", "1.1")}, want: full},
+		"an old kernel":       {on: machine{Cgroups: 2, Systemd: true}, uid: 1, notes: []string{sandbox.NoteInputsCopied, sandbox.RuntimeNote("runc", "1.1")}, want: full},
 		"an unknown note":     {on: machine{Cgroups: 2}, uid: 1, notes: []string{"something new"}, want: weaker},
-		"a user, with images": {on: machine{Cgroups: 2, Systemd: true, User: 1000}, uid: -1, notes: []string{sandboxnote.OneUser}, want: weaker, change: "as the machine's root"},
+		"a user, with images": {on: machine{Cgroups: 2, Systemd: true, User: 1000}, uid: -1, notes: []string{sandbox.NoteOneUser}, want: weaker, change: "as the machine's root"},
 		"a user":              {on: machine{Cgroups: 2, User: 1000}, uid: -1, want: weaker, change: "as the machine's root"},
 		"a user on version 1": {on: machine{Cgroups: 1, User: 1000}, uid: -1, notes: polled, want: weaker, change: "unified_cgroup_hierarchy"},
 		"a shell":             {on: machine{Cgroups: 2, Systemd: true}, uid: 1, notes: polled, want: weaker, change: "use the unit"},

@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/headline"
@@ -177,7 +177,7 @@ func (b *Bundle) brief() *brief {
 
 // digests matches the SHA-256 digests in a message, and captures their first 12 digits for abbreviation. It skips a
 // digest before a double quote, because that is part of a line to be copied into a policy.
-var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
+var digests = lazyregexp.New(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
 
 // colour returns the colour of the headline. It is green only for a non-empty file that other machines reproduced, and
 // whose evidence is complete.

@@ -4,14 +4,15 @@
 package help
 
 import (
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // exampleStart matches the first line of an example: it is indented, may be a numbered step, and begins with gavel, with
 // one of the few other programs that examples use, or with a variable of the shell. Several spaces after the
 // program make the line a row in a list of commands, where "bazel" stands for gavel bazel.
-var exampleStart = regexp.MustCompile(`^ {2,}(\d\. )?((gavel|bazel|cd|echo|export|git|kubectl|systemd-run) [^ ]|[a-z]+=\$)`)
+var exampleStart = lazyregexp.New(`^ {2,}(\d\. )?((gavel|bazel|cd|echo|export|git|kubectl|systemd-run) [^ ]|[a-z]+=\$)`)
 
 // Examples returns the examples of a manual in their order. Each is one command of a shell, on one or more lines, and
 // keeps its indentation.

@@ -7,13 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // everydayKey is the annotation of a command that lists its everyday flags, separated by spaces.
 const everydayKey = "gavel_everyday"
 
 // clauseEnd matches what follows the first clause of a flag's description.
-var clauseEnd = regexp.MustCompile(`; | \(default|\. [A-Z]`)
+var clauseEnd = lazyregexp.New(`; | \(default|\. [A-Z]`)
 
 // SetEveryday names the flags that -h shows for a command with many. It also lists them in the command's manual, after
 // the first examples.
@@ -109,5 +111,5 @@ func describe(f *pflag.Flag) (name, text string) {
 
 // mentions reports whether a text has a flag, such as --farm or -o, as a word.
 func mentions(text, flag string) bool {
-	return regexp.MustCompile(`(^|[\s\[])` + regexp.QuoteMeta(flag) + `($|[\s\]=])`).MatchString(text)
+	return lazyregexp.New(`(^|[\s\[])` + regexp.QuoteMeta(flag) + `($|[\s\]=])`).MatchString(text)
 }

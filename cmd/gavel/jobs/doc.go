@@ -7,7 +7,10 @@
 //
 //	run.go                gavel run: its flags, and the plan of its jobs
 //	run_driver.go         one job is built as by gavel submit, with its messages
-//	run_names.go          the names by which later commands find the builds
+//	run_edits.go          the files that differ from the commit
+//	run_names.go          the notes from which the farm's pages show a run and its jobs
+//	run_feed.go           these notes are sent while the run lasts
+//	run_advice.go         what to change in gavel.toml, if a job lacks a link or a lock file
 //	run_progress.go       a job's log, and the run's closing summary on a terminal
 //	run_report.go         the report of a run
 //	run_ci.go             proofs and the summary in a CI job
@@ -18,5 +21,6 @@
 //	release_folder.go     the release's folder is signed and written
 //	release_images.go     whether a stranger can get the images of a release
 //	release_inputs.go     --with-inputs: packages and images go into the release's folder
+//	release_versions.go   whether the released packages have the tag's version
 //	release_clock.go      whether a job's outputs depend on the clock
 package jobs

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/jobrun"
@@ -73,9 +75,7 @@ Exit status: that of gavel run. The folder is written whole, or not at all.`,
 			return nil
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
-			if rel.commit, err = recipe.Open(ctx, ".", append(args, "")[0]); errors.Is(err, recipe.ErrNoRelease) {
-				return cli.Refused(fmt.Errorf("%w. `gavel release --help` shows that table: commit it, and tag the new commit", err))
-			} else if err != nil {
+			if rel.commit, err = openRelease(ctx, s.file, append(args, "")[0]); err != nil {
 				return cli.Refused(err)
 			}
 			defer rel.commit.Close()
@@ -94,10 +94,36 @@ Exit status: that of gavel run. The folder is written whole, or not at all.`,
 	s.addTotalFlag(c)
 	f := c.Flags()
 	f.StringVarP(&rel.folder, "output", "o", "", "write the release into `DIR`, which must be new or empty (default: release/TAG)")
+	f.StringVarP(&s.file, "file", "f", "", "release the project of this gavel.toml, a `FILE` in the clone (default: the one here or above)")
 	f.BoolVar(&rel.withInputs, "with-inputs", false, "add the images, the packages and the content of Git LFS, so that a check and a rebuild need no registry")
 	f.BoolVar(&s.json, "json", false, "print the result as JSON; progress goes to standard error")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
 	return c
+}
+
+// openRelease reads a tag's commit. file is the project's gavel.toml in the work tree, or "" for the nearest one here or above.
+func openRelease(ctx context.Context, file, tag string) (*recipe.Commit, error) {
+	c, err := recipe.Open(ctx, jobfile.Top(file), tag)
+	switch {
+	case err == nil && file != "" && !isFileOf(c, file):
+		c.Close()
+		return nil, fmt.Errorf("the commit of %s has no %s. A release needs a committed file with the name %s", c.Tag, file, jobfile.Name)
+	case !errors.Is(err, recipe.ErrNoRelease):
+		return c, err
+	}
+	if file == "" {
+		listed, _ := gitcheckout.Git(ctx, ".", "ls-files", "-z", "--", "*/"+jobfile.Name, ":!"+jobfile.Aside).Output() // it only improves the advice
+		if below := strings.FieldsFunc(string(listed), func(c rune) bool { return c == 0 }); len(below) > 0 {
+			return nil, fmt.Errorf("%w in this directory or above. To release a project below, name its file with --file: %s", err, words.Paths(below))
+		}
+	}
+	return nil, fmt.Errorf("%w. `gavel release --help` shows that table: commit it, and tag the new commit", err)
+}
+
+// isFileOf reports whether a file of the work tree is the commit's gavel.toml, and not one in a directory below that.
+func isFileOf(c *recipe.Commit, file string) bool {
+	abs, _ := filepath.Abs(file) // without it the answer is no
+	return strings.HasSuffix(filepath.ToSlash(abs), "/"+c.File)
 }
 
 // Repeat builds a checked release on another farm, compares the results, and writes a second proof into folder.
@@ -186,11 +212,9 @@ func (r *run) planRelease(ctx context.Context) error {
 			r.note(t, "a release is built cold and by at least %d validators, whatever warm, verify and validators say", verifying.Validators)
 		}
 		if t.Limited() {
-			r.note(t, "a release gives each job the whole commit, whatever inputs and git say")
+			r.note(t, "a release gives each job the whole commit, also if the job has the fields inputs or git = false")
 		}
-		if left := prepared.LeftOut(); len(left) > 0 {
-			r.note(t, "left out, because .gavelignore names them or they are links that lead out: %s", words.Paths(left))
-		}
+		r.noteLeftOut(t, prepared)
 		if config == nil {
 			r.note(t, "warning: a job without an image uses the workers' own tools, so others can rebuild this release only if they have the same tools")
 		}

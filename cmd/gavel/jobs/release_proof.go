@@ -85,6 +85,9 @@ func (r *run) publish(ctx context.Context) error {
 	if err := r.checkLinks(); err != nil {
 		return err
 	}
+	if err := r.checkVersions(ctx); err != nil {
+		return err
+	}
 	if len(verifying.Files(layout)) == 0 {
 		return errors.New("the released jobs made no file, so there is nothing to publish")
 	}

@@ -2,18 +2,12 @@ package jobs
 
 import (
 	"context"
-	"errors"
-	"os"
-	"path"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/jobrun"
-	"gavel/internal/project/upload"
 	"gavel/internal/release/recipe"
 	"gavel/sandbox"
 )
@@ -28,18 +22,18 @@ func (r *run) rehearse(ctx context.Context) (done func()) {
 	if !r.releases || !gitcheckout.InWorkTree(top) {
 		return func() {}
 	}
-	lacking, err := r.uncommitted(ctx)
+	lacking := r.edits.paths()
 	if len(lacking) > 0 {
 		r.term.Say("note: this run has uncommitted changes, which a release would leave out: %s", words.Paths(lacking))
 	}
-	if err != nil || len(lacking) > 0 || r.overridden("image") { // the upload reports a checkout that git cannot read
+	if r.edits.err != nil || len(lacking) > 0 || r.overridden("image") { // the upload reports a checkout that git cannot read
 		return func() {}
 	}
 	c, err := recipe.Open(ctx, top, "")
 	if err != nil { // HEAD has no tag, or several
 		return func() {}
 	}
-	if file, _ := filepath.Abs(r.file); strings.HasSuffix(filepath.ToSlash(file), "/"+c.File) {
+	if isFileOf(c, r.file) {
 		if err := r.adopt(ctx, c); err != nil && ctx.Err() == nil {
 			r.term.Say("warning: a release of %s would fail: %v", c.Tag, err)
 		}
@@ -72,67 +66,8 @@ func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 			continue // a tag changes nothing that it can read, so its result stays cached
 		}
 		t.Recipe = prepared
+		r.noteLinks(t, prepared.LeftLinks())
 		t.Order.Warm, t.Order.Reports = nil, nil // a release is built cold, and its action has the reports
 	}
 	return nil
-}
-
-// uncommitted returns the paths that the run uploads and that differ from the commit.
-func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
-	seen := map[string]bool{}
-	for _, t := range r.Tasks {
-		if seen[t.Order.Dir] {
-			continue
-		}
-		seen[t.Order.Dir] = true
-		changed, unread := changedFiles(ctx, t)
-		asked, unlisted := askedFiles(ctx, t.Order.Dir)
-		for _, p := range asked {
-			changed = append(changed, path.Join(t.Dir, p))
-		}
-		all, err = append(all, changed...), errors.Join(err, unread, unlisted)
-	}
-	ofJobs, unread := statusOf(ctx, filepath.Dir(r.file), ":(literal)"+filepath.Base(r.file)) // a job's dir need not have the file
-	all = append(all, ofJobs...)
-	slices.Sort(all)
-	return slices.Compact(all), errors.Join(err, unread)
-}
-
-// changedFiles returns the paths in a task's directory that git reports as changed or untracked. It ignores the files
-// that gavel run itself writes.
-func changedFiles(ctx context.Context, t *jobrun.Task) ([]string, error) {
-	pathspecs := []string{".", ":(exclude,glob)**/*.proof"}
-	for _, p := range t.Order.Products {
-		pathspecs = append(pathspecs, ":(exclude,literal)"+p)
-	}
-	return statusOf(ctx, t.Order.Dir, pathspecs...)
-}
-
-func statusOf(ctx context.Context, dir string, pathspecs ...string) ([]string, error) {
-	lines, err := gitcheckout.Status(ctx, dir, append([]string{"--untracked-files=normal", "--"}, pathspecs...)...)
-	for i, line := range lines {
-		lines[i] = line[min(len(line), len("XY ")):]
-	}
-	return lines, err
-}
-
-// askedFiles returns the untracked files in dir that the user wants uploaded anyway. Each is named by a line that
-// begins with ! in the directory's .gavelignore.
-func askedFiles(ctx context.Context, dir string) (asked []string, _ error) {
-	text, _ := jobfile.Content(filepath.Join(dir, upload.IgnoreName)) // most projects have none
-	for line := range strings.Lines(string(text)) {
-		p, adds := strings.CutPrefix(strings.TrimSpace(line), "!")
-		p = strings.Trim(p, "/")
-		if _, err := os.Lstat(filepath.Join(dir, p)); adds && err == nil {
-			asked = append(asked, p)
-		}
-	}
-	if len(asked) == 0 {
-		return nil, nil
-	}
-	c, err := gitcheckout.Open(ctx, dir)
-	return slices.DeleteFunc(asked, func(p string) bool {
-		f, _ := c.Lookup(p)
-		return f.Tracked
-	}), err
 }

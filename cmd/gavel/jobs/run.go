@@ -12,12 +12,14 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/ociimage"
 	"gavel/internal/project/buildoptions"
@@ -171,23 +173,22 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 	for _, t := range tasks {
 		t.Target = placeoutputs.NewTarget(t.Order.Dir, t.Declared())
 	}
-	if s.proofs != "" {
-		if why := s.unlikeCommit(ctx, tasks); why != "" {
-			term.Say("warning: the proofs will not pass gavel verify --source, because %s", why)
-		}
+	edited := readEdits(ctx, s.file, tasks)
+	if why := edited.unlikeCommit(); why != "" && s.proofs != "" {
+		term.Say("warning: the proofs will not pass gavel verify --source, because %s", why)
 	}
 	session, err := connect.AsJob(ctx, term, s.farm, s.key)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	return (&run{settings: s, term: term, session: session, farm: session.Farm(), Run: jobrun.Run{Tasks: tasks}}).carryOut(ctx)
+	return (&run{settings: s, term: term, session: session, farm: session.Farm(), edits: edited, Run: jobrun.Run{Tasks: tasks}}).carryOut(ctx)
 }
 
 // carryOut executes the run: it plans a release's tasks if there is one, runs all tasks, and writes and reports their
 // results.
 func (r *run) carryOut(ctx context.Context) (err error) {
-	if r.stage, err = os.MkdirTemp("", "gavel-run-"); err != nil {
+	if r.stage, err = atomicdir.Scratch("gavel-run"); err != nil {
 		return cli.Refused(fmt.Errorf("the results directory cannot be used: %w. Nothing was submitted", err))
 	}
 	defer os.RemoveAll(r.stage)
@@ -209,11 +210,16 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 	r.openNotes(ctx)
 	defer r.CloseNotes(ctx)
 	r.of = r.readSubject(ctx)
-	r.Schedule(ctx, r.atOnce, r)
-	if r.session != nil {
-		r.farm = r.session.Farm()
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	r.sendJobNames(ctx, r.of)
+	r.feed = startFeed(ctx, r.ID, r.of, r.Tasks, func() grpc.ClientConnInterface { return r.newestFarm().CASConn() })
+	r.Schedule(ctx, r.atOnce, r)
+	if err := cli.Finishing(ctx); err != nil {
+		return err
+	}
+	r.noted = r.feed.close(endState(&r.Run))
+	r.farm = r.newestFarm()
 	return r.finish(ctx)
 }
 

@@ -20,7 +20,6 @@ import (
 	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobrun"
 	"gavel/internal/project/placeoutputs"
@@ -126,28 +125,6 @@ func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, l
 		return proved, len(inDirs)
 	}
 	return append(proved, inDirs...), 0
-}
-
-// unlikeCommit returns a message if the jobs' files differ from the checked-out commit, and otherwise "".
-func (s *settings) unlikeCommit(ctx context.Context, tasks []*jobrun.Task) string {
-	seen := map[string]bool{}
-	for _, t := range tasks {
-		if seen[t.Order.Dir] {
-			continue
-		}
-		seen[t.Order.Dir] = true
-		if !gitcheckout.InWorkTree(t.Order.Dir) {
-			return t.Order.Dir + " is in no git repository"
-		}
-		lines, err := changedFiles(ctx, t)
-		if err != nil {
-			return err.Error()
-		}
-		if len(lines) > 0 {
-			return "these files are not as in the commit: " + words.Paths(lines)
-		}
-	}
-	return ""
 }
 
 // summarise appends a Markdown summary of the run to the file that --summary names.

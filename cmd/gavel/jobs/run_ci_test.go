@@ -3,12 +3,14 @@ package jobs
 import (
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/display"
 	"gavel/internal/project/jobrun"
 	"gavel/internal/project/upload"
 	"gavel/internal/testkit/files"
@@ -30,8 +32,11 @@ func TestFilesInDirectoriesGetProofs(t *testing.T) {
 
 func TestATreeThatIsNotTheCommitIsNamed(t *testing.T) {
 	dir := t.TempDir()
+	read := func() edits {
+		return readEdits(t.Context(), filepath.Join(dir, "gavel.toml"), []*jobrun.Task{{Order: &client.Order{Dir: dir, Products: []string{"out"}}}})
+	}
 	differs := func() string {
-		return new(settings).unlikeCommit(t.Context(), []*jobrun.Task{{Order: &client.Order{Dir: dir, Products: []string{"out"}}}})
+		return read().unlikeCommit()
 	}
 	if got := differs(); !strings.Contains(got, "no git repository") {
 		t.Errorf("without git: %q", got)
@@ -43,12 +48,16 @@ func TestATreeThatIsNotTheCommitIsNamed(t *testing.T) {
 		}
 	}
 	files.Write(t, dir, map[string]string{"out/app": "1", "app.proof": "1"})
-	if got := differs(); got != "" {
+	if got := differs(); got != "" || read().mark() != "" {
 		t.Errorf("with results only: %q", got)
 	}
 	files.Write(t, dir, map[string]string{"main.c": "2", "new.c": "1"})
-	if got := differs(); !strings.HasSuffix(got, ": main.c, new.c") {
+	if got := differs(); !strings.HasSuffix(got, ": main.c, new.c") || read().mark() != display.UncommittedEdits {
 		t.Errorf("after an edit: %q", got)
+	}
+	files.Write(t, dir, map[string]string{".git/index": "damaged"})
+	if e := read(); e.mark() != display.UnknownEdits || e.unlikeCommit() == "" {
+		t.Errorf("if git fails, the edits are %+v", e)
 	}
 }
 

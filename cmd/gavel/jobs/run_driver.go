@@ -11,9 +11,11 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
+	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/jobrun"
@@ -31,9 +33,11 @@ type run struct {
 	stage   string              // the directory with the downloaded results
 	release *release            // nil for gavel run
 	brief   bool                // a terminal gets the jobs' output and an ending
-	noted   string              // ID, once the farm knows the run
+	feed    *feed               // tells the farm's pages of the run
+	noted   bool                // the farm knows the run
 	top     string              // the project's directory; empty if the run keeps no notes
 	of      subject             // read before the first job begins
+	edits   edits               // read before the first job begins
 	said    sync.Map            // the notes that were shown; jobs of one directory have the same
 }
 
@@ -65,16 +69,29 @@ func (r *run) Ended(t *jobrun.Task) {
 	if t.Report == nil && t.ExitStatus == client.ExitUsage {
 		t.Err = r.locate(t.Job, t.Err)
 	}
+	r.feed.add(endNotes(t)...)
 	r.show(t)
+}
+
+// newestFarm returns the connection of the newest login.
+func (r *run) newestFarm() *client.Farm {
+	if r.session != nil {
+		return r.session.Farm()
+	}
+	return r.farm
 }
 
 // Build implements jobrun.Driver. It builds a task as gavel submit does, and downloads the result below r.stage.
 func (r *run) Build(ctx context.Context, t *jobrun.Task, index int) {
 	began := time.Now()
+	r.feed.add(stageNote(t, display.JobRunning, nil))
 	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.voice.Verbose}
 	submit := func(farm *client.Farm) error {
 		t.Farm = new(*farm)
-		t.Farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
+		t.Farm.Observer = upload.Observer{
+			Say:       func(format string, args ...any) { r.note(t, format, args...) },
+			LeftLinks: func(links []tree.Entry) { r.noteLinks(t, links) },
+		}
 		if !r.voice.Verbose {
 			t.Farm.Detail = func(string, ...any) {}
 		}
@@ -84,7 +101,8 @@ func (r *run) Build(ctx context.Context, t *jobrun.Task, index int) {
 		}
 		order.Journal = r.Journal(t)
 		order.Purpose = api.Purpose{Project: r.of.project, Job: t.Name, Commit: r.of.commit}
-		t.Report, err = new(builds.SubmitFlags).Build(ctx, term, t.Farm, order, r.stream(t))
+		flags := &builds.SubmitFlags{Following: func(id [32]byte) { r.feed.add(stageNote(t, display.JobRunning, id[:])) }}
+		t.Report, err = flags.Build(ctx, term, t.Farm, order, r.stream(t))
 		return err
 	}
 	if r.session != nil {
@@ -96,6 +114,7 @@ func (r *run) Build(ctx context.Context, t *jobrun.Task, index int) {
 		t.Report.SetOutcome(judgeTask(t))
 		t.ExitStatus = t.Report.Outcome.ExitStatus(t.Warn)
 		r.explainClock(t)
+		builds.ExplainUnusedLocks(t.Report, t.Order, lockAdvice)
 		t.Build = buildOf(ctx, t.Farm, t.Report)
 		t.Err = t.Download(ctx, filepath.Join(r.stage, strconv.Itoa(index)))
 	}
@@ -110,7 +129,7 @@ func (r *run) Build(ctx context.Context, t *jobrun.Task, index int) {
 		}
 	}
 	if t.ExitStatus == client.ExitInterrupted && t.Resumable() {
-		t.Err = fmt.Errorf("interrupted. The next run takes its build up, and `gavel cancel --stopped%s` cancels it", t.Farm.Again())
+		t.Err = fmt.Errorf("interrupted. The next run waits for the same build, and `gavel cancel --stopped%s` cancels it", t.Farm.Again())
 	}
 }
 

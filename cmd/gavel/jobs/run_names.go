@@ -8,28 +8,22 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/display"
 	"gavel/internal/project/jobrun"
-)
-
-const (
-	// notesTimeout limits how long to wait for the farm when recording which build belongs to which job. The run's result
-	// does not depend on these notes.
-	notesTimeout = 3 * time.Second
-	// notesPerCall is how many invocation notes are sent in one call. It is below the coordinators' limit.
-	notesPerCall = 500
+	"gavel/internal/protocol/assurancepb"
 )
 
 // subject says what a run is of. The farm's list of runs shows it. A field is empty if it is not known.
 type subject struct {
 	command                 string // without "gavel" and flags
 	project, branch, commit string
+	edits                   string // see edits.mark
 }
 
 // readSubject returns the run's subject. Call it when the run begins, because the user may then switch to another commit.
@@ -40,7 +34,7 @@ func (r *run) readSubject(ctx context.Context) subject {
 	}
 	of := subject{
 		command: strings.Join(append([]string{"run"}, r.asked...), " "),
-		project: cmp.Or(head.Repository, projectName(r.top)), branch: head.Branch, commit: head.Commit,
+		project: cmp.Or(head.Repository, projectName(r.top)), branch: head.Branch, commit: head.Commit, edits: r.edits.mark(),
 	}
 	if of.branch == "" && of.commit != "" {
 		of.branch = branchInCI()
@@ -67,43 +61,20 @@ func branchInCI() string {
 }
 
 // notes returns a note for each field that is known.
-func (of subject) notes(id string) (notes []*gavelv1.InvocationNote) {
+func (of subject) notes() (notes []*gavelv1.InvocationNote) {
+	project := &gavelv1.InvocationNote{Mnemonic: display.ProjectMnemonic, Output: of.project, Detail: of.edits}
 	for _, n := range []*gavelv1.InvocationNote{
 		{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: of.command},
 		{Kind: gavelv1.InvocationNote_KIND_BRANCH, Detail: of.branch},
 		{Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: of.commit},
-		{Mnemonic: display.ProjectMnemonic, Output: of.project},
+		project,
 	} {
 		if n.Detail != "" || n.Output != "" {
-			n.Invocation = id
 			n.Detail = strings.ToValidUTF8(n.Detail, "\uFFFD") // a note with other bytes cannot be sent
 			notes = append(notes, n)
 		}
 	}
 	return notes
-}
-
-// sendJobNames sends the farm the job name of each build, so that the farm's web pages can find a build by its job. The
-// name cannot be part of the action, because it would change the action's digest. It also sends the run's subject.
-func (r *run) sendJobNames(ctx context.Context, of subject) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notesTimeout)
-	defer cancel()
-	id := r.ID
-	all := notesOf(id, r.Tasks, time.Since(r.Began))
-	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.Interrupted() {
-		all[i].Detail = buildevents.Cancelled
-	}
-	if all != nil {
-		all = append(of.notes(id), all...)
-	}
-	var batch uint64
-	for notes := range slices.Chunk(all, notesPerCall) {
-		batch++
-		if _, err := gavelv1.NewInvocationsClient(r.farm.CASConn()).Note(ctx, &gavelv1.InvocationNotes{Batch: batch, Notes: notes}); err != nil {
-			return // the farm is away, or of an earlier release
-		}
-		r.noted = id
-	}
 }
 
 // projectName returns the name of a project's top directory, without the path to it. It is empty if top is.
@@ -125,43 +96,62 @@ func buildOf(ctx context.Context, farm *client.Farm, r *client.Report) *gavelv1.
 	return b
 }
 
-// notesOf returns a note for each task that has a build, and one about the whole run. Without builds it returns none.
-func notesOf(id string, tasks []*jobrun.Task, took time.Duration) (notes []*gavelv1.InvocationNote) {
-	end := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: id, Detail: buildevents.Succeeded, RunMillis: took.Milliseconds()}
-	for _, t := range tasks {
-		if t.State != jobrun.Passed {
-			end.Detail = buildevents.Failed
-		}
-		if t.Report == nil {
-			continue
-		}
-		n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: id, Target: t.Name, Mnemonic: display.JobMnemonic}
-		n.Build, _ = hex.DecodeString(t.Report.Build) // the farm ignores an id of another length
-		n.Action, n.ActionBytes, n.AnswerMillis = t.Build.GetActionDigest(), int64(t.Build.GetActionBytes()), t.Took.Milliseconds()
-		switch {
-		case t.State == jobrun.Unverified:
-			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed, because its result is not verified"
-		case t.State != jobrun.Passed && t.Report.Reused:
-			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, buildevents.CachedFailure
-		case t.State != jobrun.Passed:
-			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed"
-		case t.Report.Reused:
-			n.Kind = gavelv1.InvocationNote_KIND_CACHED
-		}
-		if warning := t.Warning(); warning != "" {
-			fact, _, _ := strings.Cut(warning, ". ") // the names of tests stay in the report, which not everybody may read
-			n.Detail = buildevents.WarningPrefix + strings.ToValidUTF8(fact, "\uFFFD")
-		}
-		notes = append(notes, n)
-		if o := t.Report.Overview; o != nil && len(o.Rejected) > 0 && !t.Report.Reused {
-			notes = append(notes, &gavelv1.InvocationNote{
-				Kind: gavelv1.InvocationNote_KIND_CAUGHT, Invocation: id, Target: n.Target, Mnemonic: n.Mnemonic, Build: n.Build,
-				Detail: string(o.Trust) + ": " + strings.Join(o.Rejected, ", "),
-			})
-		}
+// stageNote returns the note about a task that has no result. build is nil until the task has one.
+func stageNote(t *jobrun.Task, stage string, build []byte) *gavelv1.InvocationNote {
+	return &gavelv1.InvocationNote{Target: t.Name, Mnemonic: display.JobMnemonic, Detail: stage, Build: build}
+}
+
+// endNotes returns the notes about a task that has ended. They give a build its job's name. The name cannot be part of
+// the action, because it would change the action's digest.
+func endNotes(t *jobrun.Task) []*gavelv1.InvocationNote {
+	switch {
+	case t.Report != nil:
+	case t.State == jobrun.Skipped:
+		return []*gavelv1.InvocationNote{stageNote(t, display.JobSkipped, nil)}
+	case t.ExitStatus == client.ExitInterrupted:
+		return nil // its build goes on
+	default:
+		return []*gavelv1.InvocationNote{stageNote(t, display.JobBroken, nil)}
 	}
-	if notes == nil {
-		return nil
+	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Target: t.Name, Mnemonic: display.JobMnemonic}
+	n.Build, _ = hex.DecodeString(t.Report.Build) // the farm ignores an id of another length
+	n.Action, n.ActionBytes, n.AnswerMillis = t.Build.GetActionDigest(), int64(t.Build.GetActionBytes()), t.Took.Milliseconds()
+	switch {
+	case t.State == jobrun.Unverified:
+		n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed, because its result is not verified"
+	case t.State != jobrun.Passed && t.Report.Reused:
+		n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, buildevents.CachedFailure
+	case t.State != jobrun.Passed:
+		n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed"
+	case t.Report.Reused:
+		n.Kind = gavelv1.InvocationNote_KIND_CACHED
 	}
-	return append(notes, end)
+	if warning := t.Warning(); warning != "" {
+		fact, _, _ := strings.Cut(warning, ". ") // the names of tests stay in the report, which not everybody may read
+		n.Detail = buildevents.WarningPrefix + strings.ToValidUTF8(fact, "\uFFFD")
+	}
+	notes := []*gavelv1.InvocationNote{n}
+	if t.Build != nil && assurancepb.Of(t.Build).Verdict == assurance.NotReproducible {
+		notes = append(notes, &gavelv1.InvocationNote{
+			Kind: gavelv1.InvocationNote_KIND_DIFFERS, Target: n.Target, Mnemonic: n.Mnemonic, Build: n.Build, Detail: t.Build.Reason,
+		})
+	}
+	if o := t.Report.Overview; o != nil && len(o.Rejected) > 0 && !t.Report.Reused {
+		notes = append(notes, &gavelv1.InvocationNote{
+			Kind: gavelv1.InvocationNote_KIND_CAUGHT, Target: n.Target, Mnemonic: n.Mnemonic, Build: n.Build,
+			Detail: string(o.Trust) + ": " + strings.Join(o.Rejected, ", "),
+		})
+	}
+	return notes
+}
+
+// endState returns the state of a run whose tasks have all ended.
+func endState(r *jobrun.Run) string {
+	switch {
+	case r.Interrupted():
+		return buildevents.Cancelled
+	case slices.ContainsFunc(r.Tasks, func(t *jobrun.Task) bool { return t.State != jobrun.Passed }):
+		return buildevents.Failed
+	}
+	return buildevents.Succeeded
 }

@@ -46,8 +46,8 @@ func (r *run) page() string {
 	switch {
 	case len(telling) == 1 && telling[0].Report != nil:
 		return ui.BuildPage(telling[0].Report.Build)
-	case r.noted != "":
-		return "/bazel/" + r.noted
+	case r.noted:
+		return "/bazel/" + r.ID
 	}
 	return "/builds"
 }

@@ -197,10 +197,14 @@ func failureReason(t *jobrun.Task) string {
 	}
 	why := jobfile.SpellFields(t.Report.ReasonBesideLog()) // the log follows
 	x, tests := t.Report.FailingRun, t.Report.Tests
-	if x != nil && x.Differences != nil && tests != nil && slices.Equal(x.Differences.OnlyHere, tests.Failing) {
-		return why // it names these tests already
+	named := x != nil && x.Differences != nil && tests != nil && slices.Equal(x.Differences.OnlyHere, tests.Failing)
+	if !named {
+		why += failingTests(t)
 	}
-	return why + failingTests(t)
+	if t.Report.Outcome == client.OutcomeFlaky && len(t.Outputs()) == 0 && t.Recipe == nil {
+		return words.Sentences(why, `Every run of a job must pass. To run this job only once, give it verify = "never"`)
+	}
+	return why
 }
 
 // failedTasks returns the tasks that were started and did not succeed. It omits skipped tasks.

@@ -125,8 +125,7 @@ func readCase(stdin io.Reader, name string) (*cases.Case, error) {
 		from = file
 	}
 	one, err := cases.Read(from)
-	var r *cases.Refusal
-	if errors.As(err, &r) {
+	if _, ok := errors.AsType[*cases.Refusal](err); ok {
 		return nil, cli.Refused(fmt.Errorf("reading the case: %w", err))
 	}
 	if err != nil {

@@ -117,7 +117,7 @@ func (a *Amounts) String() string { return strings.Join(texts(*a, plainNumber), 
 // Set reads the list.
 func (a *Amounts) Set(text string) error {
 	var out []float64
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		x, err := strconv.ParseFloat(strings.TrimSpace(part), 64)
 		if err != nil || math.IsNaN(x) || math.IsInf(x, 0) {
 			return &cases.Refusal{Code: "malformed", Detail: fmt.Sprintf("%q is not a number: want a list such as 4,2", part)}

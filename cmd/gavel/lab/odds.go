@@ -156,7 +156,7 @@ func parseRates(text string) ([]uint32, error) {
 		return nil, nil
 	}
 	var out []uint32
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		rate, err := buildoptions.ParsePercent(strings.TrimSpace(part))
 		if err != nil {
 			return nil, cli.Usage("--sample %q: want a percentage above 0%% and up to 100%%, with at most four decimals. Separate several with commas: --sample 100%%,10%%", part)

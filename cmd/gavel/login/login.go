@@ -26,7 +26,7 @@ import (
 
 // Command returns the command gavel login.
 func Command() *cobra.Command {
-	var key, cluster, farm string
+	var key, cluster, farm, open string
 	var web, noLogs bool
 	c := &cobra.Command{
 		Use:   "login ADDRESS | --web",
@@ -36,16 +36,22 @@ use this farm.
 
   gavel login farm.example:7300
   gavel login farm.example:7300 --key mykey --cluster ID
+  gavel login farm.example:7300 --cluster ID --open alice  # a new buyer
 
 ADDRESS is HOST:PORT of a coordinator; write commas between several. The key is
 a line that gavel keys export printed. It has the farm's id in it, and a server
 that cannot show that it is this farm is refused. You are asked for the line, so
 that it does not stay in your shell's history. It can also come from GAVEL_KEY,
-or from standard input.
+or from standard input. If your farm has a new address, log in there and give no
+key: you keep the one that is saved.
 
 A key in a file, such as gavel keys new makes, does not have the farm's id. Give
 the id with --cluster; gavel cluster status prints it where the farm is. If a
 private farm has not admitted your key, you are told what to ask its admin for.
+
+--open also opens an account, and says how it gets credits. Unless you give a key,
+it makes one in your configuration directory. It never replaces a key, so you can
+repeat the command.
 
 Which farm a command uses: that of --farm, else of GAVEL_FARM, else ./farm if
 there is one, else that of login. Which key: that of --key, else of GAVEL_KEY,
@@ -57,6 +63,8 @@ which only you can read. gavel logout forgets them.` + webHelp,
 			switch {
 			case !web && noLogs:
 				return cli.Usage("--no-logs needs --web. To log in to a farm: gavel login ADDRESS")
+			case web && open != "":
+				return cli.Usage("--web takes no --open: run gavel login ADDRESS --cluster ID --open NAME first, then gavel login --web")
 			case web && cluster != "":
 				return cli.Usage("--web takes no --cluster: run gavel login ADDRESS --cluster ID first, then gavel login --web")
 			case farm != "", web && len(args) == 0:
@@ -81,15 +89,21 @@ which only you can read. gavel logout forgets them.` + webHelp,
 					return cli.Usage("--cluster: %v", err)
 				}
 			}
-			text, err := askKey(c, cmp.Or(key, os.Getenv(logins.KeyVariable)))
+			text, err := cmp.Or(key, os.Getenv(logins.KeyVariable)), error(nil)
+			if c.Flags().Changed("open") {
+				text, err = keyForAccount(ctx, at.Cluster, open, text)
+			} else {
+				text, err = askKey(c, at, text)
+			}
 			if err != nil {
 				return err
 			}
-			return login(ctx, cli.NewTerminal(c), at, text)
+			return login(ctx, cli.NewTerminal(c), at, text, open)
 		}),
 	}
 	c.Flags().StringVar(&key, "key", "", "your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else you are asked)")
 	c.Flags().StringVar(&cluster, "cluster", "", "the farm's `ID`, if the key does not have it")
+	c.Flags().StringVar(&open, "open", "", "also open an account of this `NAME`, with a new key unless you give one")
 	c.Flags().BoolVar(&web, "web", false, "print a one-time link that logs a browser in to the farm's pages")
 	c.Flags().BoolVar(&noLogs, "no-logs", false, "with --web: do not give the coordinator the key of your builds' logs")
 	cli.FarmFlag(c, &farm)
@@ -99,12 +113,17 @@ which only you can read. gavel logout forgets them.` + webHelp,
 // maxLineBytes limits the line that askKey reads. An exported key or a file path is far shorter.
 const maxLineBytes = 4096
 
-// askKey reads the key from the terminal, without showing it, or from standard input.
-func askKey(c *cobra.Command, given string) (string, error) {
+// askKey reads the key from the terminal, without showing it, or from standard input. Without an answer it takes the
+// key of the saved login, and then the server at `at` must prove that it is that login's farm.
+func askKey(c *cobra.Command, at *logins.Place, given string) (string, error) {
 	if given != "" {
 		return given, nil
 	}
+	saved, farm := savedKey(at)
 	if in, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+		if saved != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "if farm %x has moved to this address, press Enter to keep your key\n", farm[:4])
+		}
 		fmt.Fprint(c.ErrOrStderr(), "key, as `gavel keys export` printed it (it is not shown): ")
 		raw, err := term.ReadPassword(int(in.Fd()))
 		fmt.Fprintln(c.ErrOrStderr())
@@ -115,15 +134,31 @@ func askKey(c *cobra.Command, given string) (string, error) {
 	} else {
 		given, _ = bufio.NewReader(io.LimitReader(c.InOrStdin(), maxLineBytes)).ReadString('\n') // the last line may have no end
 	}
-	if given = strings.TrimSpace(given); given == "" {
+	if given = strings.TrimSpace(given); given == "" && saved != "" {
+		at.Cluster = farm
+		return saved, nil
+	} else if given == "" {
 		return "", cli.Usage("no key was given: paste the line that `gavel keys export` printed, or name a file with --key")
 	}
 	return given, nil
 }
 
+// savedKey returns the key and the farm of the saved login, unless the user has named another farm's id.
+func savedKey(at *logins.Place) (key string, farm [32]byte) {
+	l, _ := logins.ReadLogin() // a new login replaces a damaged one
+	if l == nil {
+		return "", farm
+	}
+	farm, _ = logins.ParseCluster(l.Cluster) // ReadLogin has checked it
+	if cmp.Or(at.Cluster, farm) != farm {
+		return "", farm
+	}
+	return l.Key, farm
+}
+
 // login connects to a farm and, if it answers, saves its addresses, its cluster id and the user's key for later
-// commands.
-func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key string) error {
+// commands. It first opens the account `open`, unless that name is empty.
+func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key, open string) error {
 	own, err := logins.LoadKey(ctx, key)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("%w. The login was not saved", err))
@@ -142,6 +177,11 @@ func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key string) e
 	if err != nil {
 		return err
 	}
+	if open != "" {
+		if err := openOnce(ctx, f, t, own, open); err != nil {
+			return err
+		}
+	}
 	id := f.Cluster()
 	l := &logins.Login{Farm: withCoordinators(at.Addresses, info.Coordinators), Cluster: hex.EncodeToString(id[:]), Key: key}
 	path, err := l.Write()
@@ -153,6 +193,9 @@ func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key string) e
 		t.Say("here they still use %s, because GAVEL_FARM or the directory farm counts more", named)
 	}
 	account.Newcomer(ctx, f, t, own)
+	if open != "" {
+		account.SayHowToBuy(ctx, f, t)
+	}
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
@@ -23,6 +24,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
 	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
 	"gavel/internal/money/statement"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -150,7 +152,22 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 	}
 	t.Say("%s", startWords(r.ReplayedFrom))
 	t.Say("wrote %s (%s) and %s", r.StatementFile, words.Count(v.Lines, "line"), r.InvoiceFile)
+	t.Say("this line checks both files against the farm's log:")
+	fmt.Fprintln(t.Err, "  "+r.verifyLine(farmdir.Named(call.Farm), call.Key)) // Say would wrap the line
 	return nil
+}
+
+// verifyLine returns the command that checks the statement's files. It names the farm, because gavel verify trusts no
+// other. farm is empty for the farm of gavel login, and key is the value of --key.
+func (r *statementReport) verifyLine(farm, key string) string {
+	line := shellquote.Join("gavel", "verify", r.InvoiceFile, r.StatementFile)
+	if _, err := os.Stat(key); err == nil { // --key of gavel verify is the signer's public key
+		line = "GAVEL_KEY=" + shellquote.Join(key) + " " + line
+	}
+	if farm == "" {
+		return line + " --cluster " + r.Cluster
+	}
+	return line + " --farm " + shellquote.Join(farm)
 }
 
 func startWords(s *audit.Start) string {
@@ -161,7 +178,7 @@ func startWords(s *audit.Start) string {
 	case audit.FromAudit:
 		return "replayed from your last audit, which reached " + at
 	}
-	return "replayed from the genesis: no usable state from before the month was found"
+	return "replayed the farm's whole log, from the genesis"
 }
 
 // checked validates the flags, and returns the statement's month. It defaults to the month of now.

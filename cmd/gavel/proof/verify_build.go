@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/display/words"
+	"gavel/internal/proof/check"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -72,14 +73,18 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 	for _, o := range outputs {
 		s.outputs = append(s.outputs, o.Path)
 	}
+	paths, err := (&check.Request{Request: s.request}).Representatives(dir, s.outputs)
+	if err != nil {
+		return nil, fetchproof.Usage(err)
+	}
 	today, asked := s.today, map[string]bool{}
 	source, job := s.source, s.job
 	if _, inRow := attest.RowOf(outputs[len(outputs)-1].Path); inRow && outputs[0].Path == attest.EndsSubject {
 		asked[""] = true // no step of a shift makes its list of exit statuses
 	}
-	for _, o := range outputs {
+	for _, path := range paths {
 		var row string // all outputs of one step have the same steps below them
-		if n, ok := attest.RowOf(o.Path); ok {
+		if n, ok := attest.RowOf(path); ok {
 			row = fmt.Sprint(n)
 		}
 		s.today, s.source, s.job = nil, "", ""
@@ -87,8 +92,8 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 			s.today, s.source, s.job = today, source, job
 			asked[row] = true
 		}
-		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))
-		b, err := s.check(ctx, fmt.Sprintf("%s of %s", o.Path, name))
+		s.request.File = filepath.Join(dir, filepath.FromSlash(path))
+		b, err := s.check(ctx, fmt.Sprintf("%s of %s", path, name))
 		if err != nil || !b.Genuine() {
 			return b, err
 		}

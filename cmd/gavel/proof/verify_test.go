@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"gavel/internal/money/statement"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
@@ -74,5 +76,19 @@ func TestAnInvoiceIsHeldToTheBar(t *testing.T) {
 		if r.Verdict != c.verdict || r.headline != c.first || (r.Failure == "") != (c.verdict == requirement.Verified) {
 			t.Errorf("%+v gives %s, %q and the failure %q", c, r.Verdict, r.headline, r.Failure)
 		}
+	}
+}
+
+func TestOneOutputSpeaksOnlyForOthersThatTheSummaryLists(t *testing.T) {
+	_, request := savedBuild(t)
+	dir := filepath.Dir(request.File)
+	for name, content := range map[string]string{"copy": "b", "forged": "c"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := (&check.Request{Request: request}).Representatives(dir, []string{"out", "copy", "forged"})
+	if want := []string{"out", "forged"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("the files to check are %q (%v), want %q", got, err, want)
 	}
 }

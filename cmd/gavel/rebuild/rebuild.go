@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -156,8 +157,8 @@ func (b *bench) makeDirs(f *LocalFlags) error {
 // Close stops the sandbox and removes temporary files.
 func (b *bench) Close() error {
 	var errs []error
-	for i := len(b.close) - 1; i >= 0; i-- {
-		errs = append(errs, b.close[i]())
+	for _, closer := range slices.Backward(b.close) {
+		errs = append(errs, closer())
 	}
 	b.close = nil
 	return errors.Join(errs...)

@@ -150,6 +150,9 @@ func (c *comparer) guessJobs(ctx context.Context) error {
 			}
 		}
 	}
+	if unpinned := p.Unpinned(); len(unpinned) > 0 {
+		c.answer.Notes = append(c.answer.Notes, "the commit does not pin these Python packages, so the build takes them from its image or from this machine: "+strings.Join(unpinned, ", "))
+	}
 	raw, err := jobfile.Write(jobs...)
 	if err != nil {
 		return err

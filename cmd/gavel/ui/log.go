@@ -42,7 +42,6 @@ type Log struct {
 	next    map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
 	builder [32]byte            // the assignment of the last part
 	marks   buildlog.Marks
-	held    []byte
 	shown   bool
 }
 
@@ -136,8 +135,9 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 		defer l.block.Close()
 	}
 	if tail >= 0 {
-		if err = l.read(f.OpenLog(ctx, id, false), l.hold); err == nil {
-			err = l.show(client.LogPart{Text: lastLines(l.held, tail)}, follow)
+		end := logTail{lines: tail}
+		if err = l.read(f.OpenLog(ctx, id, false), end.add); err == nil {
+			err = l.show(client.LogPart{Text: lastLines(end.text, tail)}, follow)
 		}
 	}
 	if err == nil && (tail < 0 || follow) {
@@ -228,13 +228,24 @@ func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPa
 	return nil
 }
 
-// hold buffers a part of the log, and discards the buffer when another builder's log begins. The buffer is bounded,
-// because a worker cuts its log at 64 MiB.
-func (l *Log) hold(part client.LogPart) error {
+// logTail keeps at least the last lines of a log, in memory that is proportional to those lines.
+type logTail struct {
+	lines   int
+	text    []byte
+	trimmed int // the length of text after the last trim
+}
+
+// add appends a part of the log. It discards the text when another builder's log begins. It trims the text only when
+// that has doubled, so that a long tail takes linear time.
+func (t *logTail) add(part client.LogPart) error {
 	if part.Anew {
-		l.held = nil
+		*t = logTail{lines: t.lines}
 	}
-	l.held = append(l.held, part.Text...)
+	t.text = append(t.text, part.Text...)
+	if len(t.text) > 2*t.trimmed {
+		t.text = append(t.text[:0], lastLines(t.text, t.lines)...)
+		t.trimmed = len(t.text)
+	}
 	return nil
 }
 

@@ -1,8 +1,11 @@
 package ui
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +22,26 @@ func TestLastLines(t *testing.T) {
 	}{{"a\nb\nc\n", 2, "b\nc\n"}, {"a\nb\nc", 1, "c"}, {"a\n\n\n", 2, "\n\n"}, {"a\nb\n", 5, "a\nb\n"}, {"a\n", 0, ""}, {"", 3, ""}} {
 		if got := string(lastLines([]byte(c.text), c.n)); got != c.want {
 			t.Errorf("%d lines of %q: %q, want %q", c.n, c.text, got, c.want)
+		}
+	}
+}
+
+// gavel logs --tail 3 once held the whole log, and so took 300 MB for a log of 64 MiB.
+func TestATailHoldsLittleMoreThanItsLines(t *testing.T) {
+	var log []byte
+	for i := range 20_000 {
+		log = fmt.Appendf(log, "line %d\n", i)
+	}
+	const partBytes = 1001
+	for _, lines := range []int{0, 1, 3, 500, 30_000} {
+		end, want := logTail{lines: lines}, lastLines(log, lines)
+		end.add(client.LogPart{Text: []byte("the log of the first builder\n")})
+		end.add(client.LogPart{Anew: true})
+		for part := range slices.Chunk(log, partBytes) {
+			end.add(client.LogPart{Text: part})
+		}
+		if !bytes.Equal(lastLines(end.text, lines), want) || cap(end.text) > 4*(len(want)+partBytes) {
+			t.Errorf("%d lines have %d bytes, and the tail holds %d in a buffer of %d", lines, len(want), len(end.text), cap(end.text))
 		}
 	}
 }
@@ -67,7 +90,7 @@ func TestASecondReadingGivesWhatIsNew(t *testing.T) {
 		var out strings.Builder
 		l := NewLog(&cli.Terminal{Out: &out, Err: &out})
 		err := errors.Join(
-			l.read(logOf(c.before...), l.hold),
+			l.read(logOf(c.before...), new(logTail).add),
 			l.read(logOf(c.after...), func(part client.LogPart) error { return l.show(part, true) }),
 		)
 		if err != nil || out.String() != c.want {

@@ -90,15 +90,15 @@ func (s *story) firstBuild(b *gavelv1.Build) {
 }
 
 func (s *story) rebuilds(b *gavelv1.Build) {
-	seats, panel := members(b, build.RoundFirst, anyState), members(b, build.RoundPanel, anyState)
+	seats, panel := workersOf(b, build.RoundFirst, anyState), workersOf(b, build.RoundPanel, anyState)
 	if len(seats) > 0 {
 		s.once("draw "+enumerate(seats), "draw", "They are drawn at random, after the builder committed to its result, and no two belong to one operator.",
 			"the validators %s, drawn from %d others, build it again", enumerate(seats), int(b.Eligible)-1)
 	}
-	if done := members(b, build.RoundFirst, committed); len(done) > 0 && len(done) == int(b.Validators) {
+	if done := workersOf(b, build.RoundFirst, committed); len(done) > 0 && len(done) == int(b.Validators) {
 		s.once("rebuilt", "reveal", "Results are revealed only now, so nobody could copy one, and nobody can change one any more.", "%s have committed to theirs", enumerate(done))
 	}
-	if again := members(b, build.RoundRecheck, anyState); len(again) > 0 {
+	if again := workersOf(b, build.RoundRecheck, anyState); len(again) > 0 {
 		s.once("recheck", "recheck", "If each of them gets another result than before, the build is the reason and not the builder.", "the results differ: all three build it once more")
 	}
 	if len(panel) > 0 {
@@ -175,9 +175,9 @@ func anyState(*gavelv1.Attempt) bool { return true }
 
 func committed(a *gavelv1.Attempt) bool { return a.CommittedMillis > 0 }
 
-// members returns the workers of a round whose attempts satisfy test, without the builder. It omits a worker that went
+// workersOf returns the workers of a round whose attempts satisfy test, without the builder. It omits a worker that went
 // silent, because another worker has replaced it.
-func members(b *gavelv1.Build, round build.Round, test func(*gavelv1.Attempt) bool) (names []string) {
+func workersOf(b *gavelv1.Build, round build.Round, test func(*gavelv1.Attempt) bool) (names []string) {
 	for _, a := range b.Attempts {
 		builder := round == build.RoundFirst && a.Seat == 0
 		if a.Round == round.String() && !builder && a.State != build.AttemptSilent.String() && test(a) {

@@ -9,6 +9,10 @@
 //	up_machine.go       one machine of a farm of several: --machines and --join
 //	up_machineflags.go  the flags that such a machine takes and remembers
 //	up_newcomers.go     the first machine invites the others, and reports who has joined
+//	up_founder.go       what the founder must do next, and what her farm still lacks
+//	up_seller.go        a seller's rate and stake, and what she must do next
+//	up_move.go          its coordinator loses its address, and moves to another
+//	up_follow.go        it follows a coordinator that has moved: --join HOST:PORT
 //	up_sandbox.go       the choice of its sandbox
 //	demo.go             gavel demo
 //	demo_directory.go   its temporary directory

@@ -17,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/node/supervisor"
@@ -95,7 +96,7 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 	}
 	// If gavel up was killed, its nodes may still be stopping.
 	for deadline := time.Now().Add(maxWait); ; {
-		nodes, err := supervisor.Locked(nodesLock)
+		nodes, err := hostos.Locked(nodesLock)
 		switch {
 		case err != nil:
 			return fmt.Errorf("waiting for the farm's nodes: %w", err)

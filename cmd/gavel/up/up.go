@@ -41,12 +41,24 @@ gavel down. A farm of several machines takes one command on each:
   gavel up --private --machines 4   # prints a line for each other machine
   gavel up --join INVITATION        # that line
 
-The first machine says who has joined, and when the farm can build. It has the
+A market needs six sellers. Its credits are money if it has a treasurer:
+
+  gavel up --machines 7 --treasurer new
+  gavel up --join INVITATION --rate 0.012 --stake 100  # each seller
+
+A seller's machine says whom to pay, and stakes when the credits arrive.
+The first machine says who has joined, and what the farm still lacks. It has the
 only coordinator, unless you add --coordinators 3. In a private farm every
 machine has a worker. With prices, only those without a coordinator have one.
 --join also takes an invitation of gavel cluster invite, or a file that has one.
 Use a file for a reusable invitation, because other users can read a command
 line. Later a plain gavel up starts the machine again.
+
+If a coordinator's machine gets a new address, gavel up says so. --advertise
+then moves the coordinator, and prints the lines with which the others follow:
+
+  gavel up --advertise 192.0.2.21   # on the machine with the new address
+  gavel up --join 192.0.2.21:7300   # on each other machine, also while it runs
 
 Without --machines and --join, a new farm is a trial farm on this machine. Its
 attestations say SIMULATED, also if other machines join it later. The rest of
@@ -162,6 +174,11 @@ says which it is. It looks again at each start.
 			if c.Flags().Changed("keyless") {
 				s.SetKeyless(keyless)
 			}
+			if moved := farmdir.Addresses(machines.join); moved != nil {
+				if starts, err := followFirst(ctx, c, farm, moved); err != nil || !starts {
+					return err
+				}
+			}
 			if isOneOfSeveral(c.Flags(), farm) {
 				return upMachine(ctx, c, farm, &s, &machines, restart)
 			}
@@ -175,8 +192,10 @@ says which it is. It looks again at each start.
 	f := c.Flags()
 	connect.AddDirectoryFlag(c, &dir, "", "the farm's directory `D`, which is new or empty, or holds a farm (default: $GAVEL_FARM, else ./farm)")
 	f.IntVar(&machines.count, "machines", 0, "found a farm of `N` machines, and print the line with which each other one joins")
-	f.StringVar(&machines.join, "join", "", "join a farm with this `INVITATION`, or with the one in this file")
-	f.StringVar(&machines.advertise, "advertise", "", "with --machines or --join: the `HOST` at which others reach this coordinator, such as a name in DNS or the address of a NAT")
+	f.StringVar(&machines.join, "join", "", "join a farm with this `INVITATION`, or with the one in this file. On a machine that has joined, HOST:PORT is a new address of its farm")
+	f.Var(&machines.rate, "rate", "with --join: the seller's price of a core-second, in credits; it stays for later starts (default 0.015)")
+	f.Var(&machines.stake, "stake", "with --join: the credits that the seller stakes as soon as her account has them (default 100)")
+	f.StringVar(&machines.advertise, "advertise", "", "with --machines or --join: the `HOST` at which others reach this coordinator, such as a name in DNS or the address of a NAT. At a later start it moves the coordinator")
 	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9. With --machines the default is 1")
 	f.IntVar(&s.Workers, "workers", 8, "give a new farm `N` workers; each has an operator of its own, and verifying builds as usual takes at least 6, or 3 with --private")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
@@ -225,6 +244,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *newfarm.Se
 	say := sayTo(c)
 	if c.Flags().Changed("advertise") {
 		return cli.Usage("--advertise is for a farm of several machines: add --machines N, or leave it out")
+	}
+	if c.Flags().Changed("rate") || c.Flags().Changed("stake") {
+		return cli.Usage("--rate and --stake are for a seller's machine: add --join INVITATION, or leave them out")
 	}
 	farm, err := openFarm(ctx, dir, want, c.Flags().Changed, say)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"gavel/cmd/gavel/doctor"
 	workercmd "gavel/cmd/gavel/worker"
 	"gavel/coordinator"
+	"gavel/coordinator/members"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
@@ -43,6 +45,8 @@ type machine struct {
 	own     newfarm.Machine
 	founded bool // by this start
 	worker  workercmd.Supervised
+	changed offer // what this start changes for a worker that has joined before
+	asked   addressFlags
 	// These are the invitations of --join. Each may be nil.
 	asCoordinator, asWorker *invitation.Invitation
 	arguments               []string // for each node
@@ -53,7 +57,7 @@ type machine struct {
 // upMachine founds or joins a farm if the flags ask for that, and runs this machine's nodes until it is told to stop.
 func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *newfarm.Settings, flags *machineFlags, restart bool) error {
 	m := &machine{term: cli.NewTerminal(c)}
-	m.Supervisor = supervisor.Supervisor{Dir: dir, Say: sayTo(c), Restart: restart, EndsWithNodes: true}
+	m.Supervisor = supervisor.Supervisor{Dir: dir, Say: sayTo(c), Restart: restart, EndsWithNodes: true, Relays: true}
 	m.Manager = daemon.TakeSystemd() // before a node inherits it
 	ctx, m.Hangups = supervisor.Hangups(ctx, false)
 	defer context.AfterFunc(ctx, func() { _ = m.Manager.Stopping() })()
@@ -86,6 +90,12 @@ func (m *machine) open(ctx context.Context, c *cobra.Command, s *newfarm.Setting
 	if err := m.Lock(); err != nil {
 		return err
 	}
+	if err := m.settleAddress(ctx, flags.advertise); err != nil {
+		return err
+	}
+	if err := m.saveOffer(); err != nil {
+		return err
+	}
 	if err := m.record.write(m.Dir); err != nil { // first, because readRecord ignores it until a node exists
 		return err
 	}
@@ -103,7 +113,7 @@ func (m *machine) open(ctx context.Context, c *cobra.Command, s *newfarm.Setting
 	if use.newCoordinator && use.newWorker {
 		m.Say("this machine has a coordinator and a worker. A build that escapes from its sandbox here gets the whole farm")
 	}
-	return nil
+	return m.noteHost(ctx)
 }
 
 // forgetFlags removes the record if no node was made, so that the directory can still hold any farm.
@@ -122,7 +132,7 @@ func (m *machine) readFlags(c *cobra.Command, s *newfarm.Settings, flags *machin
 		return use, cli.Usage("--machines founds a farm, and --join joins one: give only one of them")
 	case exists(m.Dir.Settings()):
 		return use, cli.Refused(fmt.Errorf("%s holds a trial farm, which cannot become part of a real one: nothing was done. Name a new directory with --farm", m.Dir))
-	case given("join"):
+	case given("join") && farmdir.Addresses(flags.join) == nil:
 		err = m.readInvitations(flags.join)
 	}
 	if err := cmp.Or(err, newfarm.CheckFormat(m.Dir), dataformat.Check(dataformat.Worker(m.Dir.Node(workerName))...)); err != nil {
@@ -147,10 +157,18 @@ func (m *machine) readFlags(c *cobra.Command, s *newfarm.Settings, flags *machin
 	use.newCoordinator = use.founds || m.asCoordinator != nil && !exists(coordinatorConfig(m.Dir))
 	use.hasCoordinator = use.newCoordinator || exists(coordinatorConfig(m.Dir))
 	use.newWorker = (m.asWorker != nil || m.ownsWorker()) && !exists(workerConfig(m.Dir))
-	if err := m.record.take(c.Flags(), use); err != nil {
+	use.maySell = m.asWorker != nil || exists(workerConfig(m.Dir))
+	use.staked = m.record.Staked
+	earlier := m.record.offer()
+	earlierFlags := maps.Clone(m.record.Flags)
+	if err := cmp.Or(flags.checkOffer(), m.record.take(c.Flags(), use)); err != nil {
 		return use, err
 	}
 	m.worker = workercmd.Supervised{Dir: m.Dir.Node(workerName), Sandbox: m.record.Flags["sandbox"], BesideCoordinator: use.hasCoordinator}
+	if err := m.takeOffer(earlier); err != nil {
+		return use, err
+	}
+	m.takeAddressFlags(earlierFlags)
 	if err := checkPrivate(m.Dir, m.worker.Sandbox); err != nil {
 		return use, err
 	}
@@ -224,6 +242,8 @@ func (m *machine) run(ctx context.Context) error {
 	if err := m.startCoordinator(); err != nil {
 		return err
 	}
+	m.sayOtherAddresses()
+	ownHost := newfarm.HostOf(m.address) // empty without a coordinator
 	others, err := m.expectOthers(ctx)
 	if err != nil {
 		return err
@@ -249,6 +269,7 @@ func (m *machine) run(ctx context.Context) error {
 	first := slices.Clone(m.Nodes) // watch replaces nodes
 	reporter.Go(func() { m.report(reporting, first, others) })
 	reporter.Go(func() { cluster.LeaveOldRules(reporting, m.Dir, m.Say) })
+	reporter.Go(func() { m.watchAddress(reporting, ownHost) })
 	m.Watch(ctx)
 	stop()
 	reporter.Wait()
@@ -263,6 +284,12 @@ func (m *machine) startCoordinator() error {
 	c, err := coordinator.LoadConfig(coordinatorConfig(m.Dir))
 	if err != nil {
 		return cli.Refused(err)
+	}
+	if err := c.Superseded(); errors.Is(err, members.ErrOldCopy) {
+		return cli.Refused(err) // the copy's worker must not start either, because it has the key of the one that moved
+	} else if err != nil {
+		m.Say("%v", err)
+		return nil
 	}
 	if coordinator.Removed(dir) {
 		m.Say("%s was removed from the farm, and is not started", c.Name)
@@ -319,8 +346,6 @@ func (m *machine) startWorker() error {
 	var flags []string
 	if len(m.Nodes) > 0 {
 		flags = metricsBeside(m.metricsListen)
-	} else if len(c.Endpoints) > 0 {
-		m.address = c.Endpoints[0]
 	}
 	return m.StartNode(supervisor.Spec{
 		Node: farmdir.Node{Name: c.Name, Role: "worker"}, Dir: m.worker.Dir, Config: workerConfig(m.Dir),
@@ -328,17 +353,21 @@ func (m *machine) startWorker() error {
 	})
 }
 
-// report prints the line "ready". On the first machine of a new farm it does so when enough others have joined.
+// report prints the line "ready". On the first machine of a new farm it does so when the farm can build.
 func (m *machine) report(ctx context.Context, nodes []*supervisor.Process, others *newcomers) {
 	for _, p := range nodes {
 		if m.AwaitNode(ctx, p) != nil && ctx.Err() != nil { // watch reports a node that has ended
 			return
 		}
 	}
+	if c, err := worker.ReadConfig(workerConfig(m.Dir)); err == nil && nodes[0].Role == "worker" && len(c.Endpoints) > 0 {
+		m.address = c.Endpoints[0] // only now, because the machine may have followed its farm meanwhile
+	}
 	ready := sync.OnceFunc(func() { m.term.Print("ready %s", m.address) })
 	if others == nil {
 		if slices.ContainsFunc(nodes, (*supervisor.Process).IsReady) {
 			ready()
+			m.guideSeller(ctx)
 		}
 		return
 	}

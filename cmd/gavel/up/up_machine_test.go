@@ -39,7 +39,15 @@ func TestAWrongLineForANewMachineLeavesNoFile(t *testing.T) {
 		"--machines 1": "want 2 to 64",
 		"--private --machines 4 --coordinators 2":                          "want an odd number",
 		"--private --machines 2 --coordinators 3":                          "needs as many machines",
-		"--machines 3 --coordinators 3":                                    "none of its 3 machines would build",
+		"--machines 3 --coordinators 3":                                    "give --machines 9 or more",
+		"--machines 4":                                                     "give --machines 7 or more",
+		"--machines 6 --treasurer new":                                     "give --machines 7 or more",
+		"--private --machines 2":                                           "give --machines 3 or more",
+		"--machines 7 --rate 0.01":                                         "--rate is for a seller's machine",
+		"--stake 100":                                                      "add --join",
+		"--stake 100 --join " + coordinator:                                "--stake is for a seller's machine",
+		"--rate 0 --join " + worker:                                        "want more than 0",
+		"--stake 0 --join " + worker:                                       "want more than 0",
 		"--private --machines 4 --workers 2":                               "--workers is only for a trial farm",
 		"--advertise farm.example":                                         "add --machines",
 		"--machines 4 --join " + worker:                                    "only one of them",
@@ -76,7 +84,7 @@ func TestALaterStartMayRepeatItsFlagsButNotChangeThem(t *testing.T) {
 		"--public-log":            "taken",
 		"--log-level debug":       "taken",
 		"--machines 5":            "--machines counts only when a farm is founded",
-		"--listen 192.0.2.1:7300": "--listen counts only at a coordinator's first start",
+		"--listen 192.0.2.1:7300": "taken",
 	} {
 		flags := Command().Flags()
 		r, err := readRecord(dir)

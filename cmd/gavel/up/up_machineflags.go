@@ -37,6 +37,7 @@ const (
 type machineFlags struct {
 	count           int
 	join, advertise string
+	rate, stake     cli.Credits
 }
 
 // isOneOfSeveral reports whether gavel up runs one machine of several, and not a whole farm.
@@ -66,7 +67,7 @@ func exists(path string) bool {
 var (
 	// foundingFlags describe the whole farm, so only its first machine takes them.
 	foundingFlags = []string{"machines", "coordinators", "private", "treasurer", "worker-timeout", "early", "direct", "keyless"}
-	// setupFlags go into a coordinator's configuration when that is written. Only --public-log also changes it later.
+	// setupFlags go into a coordinator's configuration when that is written. --listen, --advertise and --public-log also change it later.
 	setupFlags = []string{"listen", "advertise", "public-log", "tls-certificate", "tls-key", "store-lease", "store-size", "retain", "retain-proofs", "retain-logs"}
 	// nodeFlags count for one start, and override the nodes' configurations.
 	nodeFlags = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
@@ -76,8 +77,17 @@ var (
 type machineRecord struct {
 	// Flags has the flags with which the nodes were made. A later start may repeat them, as systemd does.
 	Flags map[string]string `json:"flags"`
-	// Awaited is the size of the farm that this machine has founded. It is nil once all machines have joined.
+	// Former has the values of --listen and --advertise that a move has replaced, as NAME=VALUE.
+	Former []string `json:"former,omitempty"`
+	// Moved says that the coordinator has left its first address.
+	Moved bool `json:"moved,omitempty"`
+	// Hosts has the coordinator's advertised hosts that have led to this machine. Any other host is a NAT's.
+	Hosts []string `json:"hosts,omitempty"`
+	// Awaited is the size of the farm that this machine has founded. It is nil once all machines have joined and
+	// the farm can build.
 	Awaited *farmSize `json:"awaited,omitempty"`
+	// Staked says that the worker no longer waits for the credits of its first stake.
+	Staked bool `json:"staked,omitempty"`
 }
 
 // farmSize describes the machines of a new farm.
@@ -103,10 +113,15 @@ func (z *farmSize) check() error {
 		return cli.Usage("--coordinators %d: want an odd number from 1 to %d", z.Coordinators, raftfsm.MaxCoordinators)
 	case z.Coordinators > z.Machines:
 		return cli.Usage("--coordinators %d needs as many machines, and --machines is %d", z.Coordinators, z.Machines)
-	case z.workers() == 0:
-		return cli.Usage("a farm with prices has no worker beside a coordinator, so none of its %d machines would build: add --private, or more machines", z.Machines)
 	}
-	return nil
+	needed := (&newfarm.Settings{Private: z.Private}).WorkersNeeded()
+	switch {
+	case z.workers() >= needed:
+		return nil
+	case z.Private:
+		return cli.Usage("a farm of %d machines could never build, because a build needs %d workers: give --machines %[2]d or more", z.Machines, needed)
+	}
+	return cli.Usage("a farm of %d machines could never build. With prices it needs %d sellers, and no worker runs beside a coordinator: give --machines %d or more, or --private for a farm without prices", z.Machines, needed, needed+z.Coordinators)
 }
 
 // readRecord returns an empty record if the machine has no nodes yet, or if other commands have made them.
@@ -137,6 +152,8 @@ type flagUse struct {
 	founds         bool // this start founds a farm
 	newCoordinator bool // it founds one, or joins as a coordinator
 	newWorker      bool
+	maySell        bool // it has a worker, or a line for one
+	staked         bool // as in machineRecord
 	hasCoordinator bool // new or not
 }
 
@@ -166,11 +183,16 @@ func (use flagUse) check(flag string) error {
 		return cli.Usage("--%s is for a coordinator, and this machine has only a worker: leave it out", flag)
 	case slices.Contains(setupFlags, flag):
 		switch {
-		case use.newCoordinator, flag == "public-log":
-		case flag == "listen", flag == "advertise":
-			return cli.Usage("--%s counts only at a coordinator's first start: leave it out. Only a new coordinator can have another address", flag)
+		case use.newCoordinator, flag == "public-log", flag == "listen", flag == "advertise":
 		default:
 			return cli.Usage("--%s counts only at a coordinator's first start: leave it out, and set %s in coordinator.json", flag, strings.ReplaceAll(flag, "-", "_"))
+		}
+	case flag == "rate", flag == "stake":
+		if !use.maySell {
+			return cli.Usage("--%s is for a seller's machine, which joins with a worker's line: leave it out", flag)
+		}
+		if flag == "stake" && use.staked {
+			return cli.Usage("--stake counts only until the worker has a stake: leave it out. gavel worker stake and gavel worker unstake change the stake")
 		}
 	case flag == "sandbox":
 		if !use.newWorker {

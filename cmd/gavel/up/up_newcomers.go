@@ -1,24 +1,21 @@
 package up
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
-	"gavel/coordinator"
 	"gavel/internal/base/retry"
-	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/newfarm"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -37,7 +34,7 @@ const (
 // makes new ones for the machines that are still missing.
 type newcomers struct {
 	farmSize
-	again bool // an earlier start has founded the farm
+	again bool // an earlier start has printed lines that still work
 	dir   farmdir.Dir
 	term  *cli.Terminal
 	admin *client.Farm
@@ -59,7 +56,7 @@ func (m *machine) expectOthers(ctx context.Context) (*newcomers, error) {
 		m.term.Say("warning: gavel up invites no more machines, because the admin's key does not work: %v", err)
 		return nil, nil
 	}
-	return &newcomers{farmSize: *m.record.Awaited, again: !m.founded, dir: m.Dir, term: m.term, admin: admin, seen: map[string]bool{}, taken: map[string]bool{}}, nil
+	return &newcomers{farmSize: *m.record.Awaited, again: !m.founded && !m.record.Moved, dir: m.Dir, term: m.term, admin: admin, seen: map[string]bool{}, taken: map[string]bool{}}, nil
 }
 
 func (n *newcomers) close() { n.admin.Close() }
@@ -83,10 +80,11 @@ type census struct {
 	pool         *gavelv1.Pool
 	rules        build.Rules
 	takesBuilds  bool
+	ability      *gavelv1.PoolAbility // of pool, as gavel cluster status shows it
 }
 
 func (n *newcomers) count(ctx context.Context) (*census, error) {
-	nodes, err := n.admin.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+	nodes, err := n.admin.Farm().Cluster(ctx, &gavelv1.ClusterRequest{Abilities: true})
 	if err != nil {
 		return nil, err
 	}
@@ -99,6 +97,12 @@ func (n *newcomers) count(ctx context.Context) (*census, error) {
 		return nil, err
 	}
 	c := &census{coordinators: nodes.Nodes, workers: workers.Workers, pool: firstPool(info.Pools), rules: build.Rules(info.Rules), takesBuilds: info.Ready}
+	c.ability = &gavelv1.PoolAbility{Pool: newfarm.PoolName}
+	for _, a := range nodes.Abilities {
+		if a.Pool == newfarm.PoolName {
+			c.ability = a
+		}
+	}
 	for _, node := range c.coordinators {
 		if isMember(node) {
 			c.members++
@@ -109,7 +113,8 @@ func (n *newcomers) count(ctx context.Context) (*census, error) {
 
 func isMember(n *gavelv1.NodeStatus) bool { return n.Standing == raftfsm.StandingMember.String() }
 
-// await prints a line for each missing machine, and returns when all have joined. It calls ready once the farm can build.
+// await prints a line for each missing machine, and returns when all have joined and the farm can build. It calls ready
+// once the farm can build, or a private farm is complete.
 func (n *newcomers) await(ctx context.Context, ready func()) error {
 	c, err := n.count(ctx)
 	if err != nil {
@@ -120,20 +125,35 @@ func (n *newcomers) await(ctx context.Context, ready func()) error {
 	if err := n.printLines(ctx, c); err != nil {
 		return err
 	}
-	expiry, builds := time.Now().Add(lineLife), false
+	if err := n.sayMarketSteps(ctx); err != nil {
+		return err
+	}
+	expiry := time.Now().Add(lineLife)
+	sayComplete := sync.OnceFunc(func() {
+		n.term.Say("all %d machines have joined. From now on a plain gavel up starts each of them", n.Machines)
+	})
+	builds, said := false, ""
 	for {
-		complete := c.members >= n.Coordinators && len(c.workers) >= n.workers()
-		enough := (&newfarm.Settings{Private: n.Private}).Shortage(int(c.pool.Domains)) == ""
-		if !builds && c.takesBuilds && (enough || complete) {
-			n.sayReady(c, enough)
+		if !builds && c.canBuild() {
+			n.sayReady(c)
 			ready()
 			builds = true
 		}
+		complete := c.members >= n.Coordinators && len(c.workers) >= n.workers()
+		if complete {
+			sayComplete()
+		}
 		if builds && complete {
-			n.term.Say("all %d machines have joined. From now on a plain gavel up starts each of them", n.Machines)
 			return nil
 		}
-		if time.Now().After(expiry) {
+		if lacks := n.lacks(c); !builds && lacks != said {
+			n.term.Say("the farm cannot build yet: %s", cli.Visible(lacks))
+			said = lacks
+		}
+		if complete && n.Private && c.takesBuilds { // its owner has no further line to type, and some builds may work
+			ready()
+		}
+		if !complete && time.Now().After(expiry) {
 			return fmt.Errorf("its lines have expired after %s", words.Lasting(lineLife))
 		}
 		if !retry.Pause(ctx, newcomersPause) {
@@ -171,13 +191,6 @@ func (n *newcomers) announce(c *census) {
 	}
 }
 
-func (n *newcomers) sayKeys() {
-	n.term.Say("only this machine has the keys of the admin and the requester. Save both on another machine now:")
-	for _, name := range []string{farmdir.KeyAdmin, farmdir.KeyRequester} {
-		n.term.Say("  (umask 077; gavel keys export %s --farm %s >%s.key)", shellquote.Join(n.dir.Key(name)), shellquote.Join(string(n.dir)), name)
-	}
-}
-
 // printLines prints the command for each machine that is missing, after a comment that says what it makes.
 func (n *newcomers) printLines(ctx context.Context, c *census) error {
 	coordinators, workers := n.Coordinators-len(c.coordinators), n.workers()-len(c.workers)
@@ -185,6 +198,12 @@ func (n *newcomers) printLines(ctx context.Context, c *census) error {
 		n.term.Say("run one of these lines on each other machine within %s. Each is good once, so keep it secret until then", words.Lasting(lineLife))
 		if n.again {
 			n.term.Say("the unused lines of an earlier start work too, until they expire. gavel cluster invite --revoke ends an invitation")
+		}
+	}
+	if workers > 0 && !n.Private {
+		n.term.Say("a seller may add her price of a core-second and her stake to her line. The defaults are: --rate %s --stake %s", buildsize.DefaultRate, defaultStake)
+		if limit := escrow.Credits(c.pool.GetSpotRate()); limit > 0 {
+			n.term.Say("a seller whose rate is above %s gets no work, because the farm pays validators only that much", limit)
 		}
 	}
 	for coordinators > 0 || workers > 0 {
@@ -218,16 +237,4 @@ func (n *newcomers) describeWorker(v *invitation.Invitation) string {
 		return "a worker"
 	}
 	return "a worker of " + v.Operator + ", who must control no other"
-}
-
-func (n *newcomers) sayReady(c *census, enough bool) {
-	n.term.Say("%s", display.DecidesOf(c.pool).Says)
-	if config, err := coordinator.LoadConfig(coordinatorConfig(n.dir)); err == nil {
-		n.term.Say("watch the farm at %s (gavel login --web logs you in)", cmp.Or(config.LogURL, "http://"+config.LogListen))
-	}
-	if enough {
-		n.term.Say("the farm can build")
-	} else {
-		n.term.Say("warning: the farm has too few workers for the usual %d validators. gavel cluster invite --worker adds one", display.UsualValidators)
-	}
 }

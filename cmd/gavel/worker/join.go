@@ -57,9 +57,10 @@ type newcomer struct {
 	storeSize          string
 	sandbox            string // "" for native
 	price              cli.Credits
-	runs               bool // this process goes on as the worker, or starts it
-	foretells          bool // it says which builds the machine will get, although it runs
-	direct             bool // it uses no HTTP proxy
+	rate, stake        escrow.Credits // of gavel up; 0 for the default rate, and for no stake
+	runs               bool           // this process goes on as the worker, or starts it
+	foretells          bool           // it says which builds the machine will get, although it runs
+	direct             bool           // it uses no HTTP proxy
 }
 
 // joinCommand returns the command gavel worker join.
@@ -194,23 +195,25 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		if !private && n.price.Given {
 			c.Price = new(worker.Amount(n.price.Value))
 		} else if !private {
-			c.Rate = new(worker.Amount(buildsize.DefaultRate))
+			c.Rate = new(worker.Amount(cmp.Or(n.rate, buildsize.DefaultRate)))
 		} else if n.price.Given {
 			term.Say("pool %s is private, so --price has no effect", v.Pool)
+		} else if n.rate > 0 {
+			term.Say("pool %s is private, so --rate has no effect", v.Pool)
+		}
+		if !private && v.Stake == 0 {
+			c.Stake = worker.Amount(n.stake)
 		}
 		if err := farmdir.WriteJSON(path, c); err != nil {
 			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", c.Name, err)
 		}
 		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
-		if n.foretells && c.Rate != nil {
-			term.Say(`it asks %s credits for a core-second: "rate" in %s changes that`, buildsize.DefaultRate, path)
-		}
 		if warning := c.MemoryWarning(); warning != "" && !private {
 			term.Say("warning: %s", warning)
 		}
 		if v.Stake > 0 {
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
-		} else if !private {
+		} else if !private && c.Stake == 0 {
 			term.Say("it has no stake, so it gets no work yet. When it runs and a deposit or a transfer has given it credits: gavel worker stake %s 100 --farm %s", c.Name, shellquote.Join(filepath.Dir(path)))
 		}
 	}

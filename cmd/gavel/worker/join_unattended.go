@@ -3,6 +3,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type Supervised struct {
 	Sandbox string // "" for native
 	// BesideCoordinator says that the machine has a coordinator. The worker then uses no HTTP proxy, and less of the disk.
 	BesideCoordinator bool
+	// Rate and Stake are for a pool with prices. A Rate of 0 stands for the default. An invitation's loan replaces Stake.
+	Rate, Stake escrow.Credits
 }
 
 // Check returns an error if this user cannot run the worker's kind of sandbox. It sends nothing.
@@ -65,8 +68,23 @@ func (s Supervised) Join(ctx context.Context, term *cli.Terminal, v *invitation.
 	return s.newcomer().joinWhenTheFarmAnswers(ctx, term, v)
 }
 
+// SaveOffer writes a new rate or stake into the configuration of a worker that has joined. A rate replaces all other
+// prices for building, because they would take precedence over it. An amount of 0 changes nothing.
+func (s Supervised) SaveOffer(rate, stake escrow.Credits) error {
+	return farmdir.EditJSON(filepath.Join(s.Dir, ConfigName), func(c *worker.Config) error {
+		if rate > 0 {
+			c.Rate = new(worker.Amount(rate))
+			c.MachineCost = nil
+			c.Price, c.PricePerSecond = nil, nil
+			c.Ask, c.AskPerSecond = nil, nil
+		}
+		c.Stake = cmp.Or(worker.Amount(stake), c.Stake)
+		return nil
+	})
+}
+
 func (s Supervised) newcomer() *newcomer {
-	n := &newcomer{dir: s.Dir, sandbox: s.Sandbox, direct: s.BesideCoordinator, runs: true, foretells: true}
+	n := &newcomer{dir: s.Dir, sandbox: s.Sandbox, rate: s.Rate, stake: s.Stake, direct: s.BesideCoordinator, runs: true, foretells: true}
 	if s.BesideCoordinator {
 		n.storeSize = "25%" // the coordinator's store may take half
 	}

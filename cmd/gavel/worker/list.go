@@ -109,7 +109,9 @@ operator and the build's requester see that work here.
 			if x.Sick != "" {
 				term.Say("%s", sickLine(x))
 			}
-			if x.State == client.WorkerResting {
+			if x.State == client.WorkerResting && x.RestEndsWallMillis == 0 {
+				term.Say("%s takes one build at a time after its rest, because in build %.12s %s", cli.Visible(x.Name), x.RestBuild, cli.Visible(x.RestReason))
+			} else if x.State == client.WorkerResting {
 				term.Say("%s rests until %s, because in build %.12s %s. It comes back by itself", cli.Visible(x.Name), time.UnixMilli(x.RestEndsWallMillis).Format(time.TimeOnly), x.RestBuild, cli.Visible(x.RestReason))
 			}
 			if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,7 +113,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 			err := supervisor.RunNode(context.WithoutCancel(ctx), ctx, tethered, cli.ReadVersion().Version, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
 				if !tethered {
-					cfg.Host.Tell = sayWhyItWaits(h.Tell, func(why string) { cli.NewTerminal(c).Say("%s waits: %s", cfg.Name, why) })
+					cfg.Host = sayWhyItWaits(h, cli.NewTerminal(c), cfg.Name)
 				}
 				return cheat.Run(ctx, cfg)
 			})
@@ -246,17 +247,23 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	return nil
 }
 
-// sayWhyItWaits returns a callback for a starting worker's status changes, which passes each change on to `tell`.
-//
-// Every worker reports once at its start that it is waiting. If it reports that again before it is ready, the callback
-// also passes the reason to `say`. The user should see such a reason, for example a proxy that refuses the connection.
-func sayWhyItWaits(tell func(daemon.Condition, string), say func(why string)) func(daemon.Condition, string) {
+// sayWhyItWaits returns h with callbacks that also write to the terminal. The user sees each sentence of h.Say, and the
+// reason why a starting worker waits, such as a proxy that refuses the connection. Every worker reports once at its start
+// that it waits, so only the later reports are shown.
+func sayWhyItWaits(h daemon.Host, term *cli.Terminal, name string) daemon.Host {
+	var said atomic.Value // the last sentence of h.Say, which h.Tell may repeat
+	h.Say = func(sentence string) {
+		said.Store(sentence)
+		term.Say("%s: %s", name, sentence)
+	}
+	tell := h.Tell
 	waited, ready := false, false
-	return func(c daemon.Condition, sentence string) {
-		if c == daemon.Waiting && waited && !ready {
-			say(sentence)
+	h.Tell = func(c daemon.Condition, sentence string) {
+		if c == daemon.Waiting && waited && !ready && said.Load() != sentence {
+			term.Say("%s waits: %s", name, sentence)
 		}
 		waited, ready = waited || c == daemon.Waiting, ready || c == daemon.Ready
 		tell(c, sentence)
 	}
+	return h
 }

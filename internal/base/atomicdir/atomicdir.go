@@ -1,6 +1,6 @@
 // Package atomicdir writes a folder whole or not at all. It fills a hidden directory on the folder's file system, and
 // then renames it. The next call deletes what a killed process has left, and never uses it. The package does not flush
-// the files to the disk.
+// the files to the disk. It also makes the temporary directories that an interrupted client removes.
 package atomicdir
 
 import (

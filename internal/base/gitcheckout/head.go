@@ -3,8 +3,9 @@ package gitcheckout
 import (
 	"context"
 	"net/url"
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Head names what a work tree has checked out. A field is empty if git does not tell it.
@@ -39,7 +40,7 @@ func ReadHead(ctx context.Context, dir string) (h Head) {
 	return h
 }
 
-var plainName = regexp.MustCompile(`^[\pL\pN_][\pL\pN._+-]*$`)
+var plainName = lazyregexp.New(`^[\pL\pN_][\pL\pN._+-]*$`)
 
 // repositoryName returns the last name in the path of a remote's URL, without ".git". It returns "" if that name could
 // be part of a user's name, a password, a query or a helper's command.

@@ -3,6 +3,7 @@
 package hostos
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"syscall"
@@ -25,3 +26,17 @@ func CancelChildren(c *exec.Cmd) {
 
 // EnableEscapes does nothing, because terminals understand ANSI escape sequences already.
 func EnableEscapes(*os.File) {}
+
+// Locked reports whether any process has an exclusive lock on a file.
+func Locked(path string) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return true, nil
+	}
+	return false, err
+}

@@ -3,6 +3,7 @@
 package hostos
 
 import (
+	"errors"
 	"math"
 	"os"
 	"os/exec"
@@ -33,3 +34,6 @@ func EnableEscapes(f *os.File) {
 		_ = windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) // every Windows that Go supports has it
 	}
 }
+
+// Locked is not supported, because only nodes need it.
+func Locked(string) (bool, error) { return false, errors.ErrUnsupported }

@@ -5,9 +5,11 @@ package lastlogerrors
 import (
 	"bytes"
 	"fmt"
-	"regexp"
+	"math/bits"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 const (
@@ -32,44 +34,44 @@ const (
 )
 
 // kinds lists the patterns of lines that look like errors. For speed, a regular expression is tried only on lines that
-// contain the substring in the field has.
+// contain the substring in the field has, in upper or lower case. A substring has at least two bytes.
 var kinds = []struct {
 	rank, before int // before is the context above the line
 	has          string
-	line         *regexp.Regexp
+	line         *lazyregexp.Regexp
 }{
-	{failedTest, 1, ": failure", regexp.MustCompile(`^(\S+:\d+|unknown file): Failure$`)}, // googletest
-	{failedTest, 0, "--- fail: ", regexp.MustCompile(`^\s*--- FAIL: `)},                   // go test
-	{failedTest, 3, "e   ", regexp.MustCompile(`^E   `)},                                  // pytest
+	{failedTest, 1, ": failure", lazyregexp.New(`^(\S+:\d+|unknown file): Failure$`)}, // googletest
+	{failedTest, 0, "--- fail: ", lazyregexp.New(`^\s*--- FAIL: `)},                   // go test
+	{failedTest, 3, "e   ", lazyregexp.New(`^E   `)},                                  // pytest
 	{failedTest, 0, " (", unittest},
-	{failedTest, 0, " stdout ----", regexp.MustCompile(`^---- `)},                    // cargo test
-	{failedTest, 0, ") ", regexp.MustCompile(`^1\) \S+\([\w.$]+\)$`)},                // JUnit
-	{failedTest, 0, "not ok ", regexp.MustCompile(`^not ok [^#]*$`)},                 // TAP
-	{toolError, 1, "error", regexp.MustCompile(`^\S+:\d+: (fatal )?error\b`)},        // gcc, clang, javac
-	{toolError, 0, "error", regexp.MustCompile(`^error\[E\d+\]|^\S+\): error \w+:`)}, // rustc, tsc
-	{toolError, 1, ".go:", regexp.MustCompile(`^\S+\.go:\d+:\d+: `)},
-	{toolError, 1, "undefined ", regexp.MustCompile(`undefined reference to |error: undefined symbol|^Undefined symbols`)},
+	{failedTest, 0, " stdout ----", lazyregexp.New(`^---- `)},                    // cargo test
+	{failedTest, 0, ") ", lazyregexp.New(`^1\) \S+\([\w.$]+\)$`)},                // JUnit
+	{failedTest, 0, "not ok ", lazyregexp.New(`^not ok [^#]*$`)},                 // TAP
+	{toolError, 1, "error", lazyregexp.New(`^\S+:\d+: (fatal )?error\b`)},        // gcc, clang, javac
+	{toolError, 0, "error", lazyregexp.New(`^error\[E\d+\]|^\S+\): error \w+:`)}, // rustc, tsc
+	{toolError, 1, ".go:", lazyregexp.New(`^\S+\.go:\d+:\d+: `)},
+	{toolError, 1, "undefined ", lazyregexp.New(`undefined reference to |error: undefined symbol|^Undefined symbols`)},
 	{toolError, 1, "multiple definition of ", nil},
-	{toolError, 0, ": cannot find ", regexp.MustCompile(`^\S*\bld\S*: `)},
-	{toolError, 1, "panic", regexp.MustCompile(`^panic: |^thread .* panicked at `)},
-	{toolError, 1, "sanitizer: ", regexp.MustCompile(`ERROR: \w+Sanitizer: `)},
+	{toolError, 0, ": cannot find ", lazyregexp.New(`^\S*\bld\S*: `)},
+	{toolError, 1, "panic", lazyregexp.New(`^panic: |^thread .* panicked at `)},
+	{toolError, 1, "sanitizer: ", lazyregexp.New(`ERROR: \w+Sanitizer: `)},
 	{exception, 4, "error", thrown},
 	{exception, 4, "exception", thrown},
-	{anyError, 2, "error", regexp.MustCompile(`(?i)(^|: )(fatal )?error:|^(\[ERROR\]|ERROR |Error in |CMake Error|npm error)`)},
-	{anyError, 2, "fatal", regexp.MustCompile(`^(fatal:|FATAL\b)`)},
-	{anyError, 2, "fail", regexp.MustCompile(`^\W*FAIL(ED)?($|\W+[^\W0])|\bFAILED$|Assertion .* failed`)},
-	{anyError, 5, ": *** ", regexp.MustCompile(`^g?make`)},
-	{complaint, 3, "not found", regexp.MustCompile(`: (command )?not found$`)},
+	{anyError, 2, "error", lazyregexp.New(`(?i)(^|: )(fatal )?error:|^(\[ERROR\]|ERROR |Error in |CMake Error|npm error)`)},
+	{anyError, 2, "fatal", lazyregexp.New(`^(fatal:|FATAL\b)`)},
+	{anyError, 2, "fail", lazyregexp.New(`^\W*FAIL(ED)?($|\W+[^\W0])|\bFAILED$|Assertion .* failed`)},
+	{anyError, 5, ": *** ", lazyregexp.New(`^g?make`)},
+	{complaint, 3, "not found", lazyregexp.New(`: (command )?not found$`)},
 	{complaint, 3, "no such file or directory", nil},
 	{complaint, 3, "permission denied", nil},
 	{complaint, 3, "segmentation fault", nil},
-	{complaint, 3, "failed", regexp.MustCompile(`(?i)(^|[a-z:] )failed( to |:|\.?$)`)},
+	{complaint, 3, "failed", lazyregexp.New(`(?i)(^|[a-z:] )failed( to |:|\.?$)`)},
 }
 
 var (
-	unittest = regexp.MustCompile(`^(FAIL|ERROR): \w+ \([\w.]+\)`)
-	thrown   = regexp.MustCompile(`^(Exception in thread .* )?[\w.]*(\wError|Exception)(: |$)`)
-	colours  = regexp.MustCompile(`\x1b\[[0-9;]*[mK]`)
+	unittest = lazyregexp.New(`^(FAIL|ERROR): \w+ \([\w.]+\)`)
+	thrown   = lazyregexp.New(`^(Exception in thread .* )?[\w.]*(\wError|Exception)(: |$)`)
+	colours  = lazyregexp.New(`\x1b\[[0-9;]*[mK]`)
 )
 
 // Line is a line of a log, or a placeholder for omitted lines.
@@ -149,14 +151,38 @@ func (f *Finder) endLine() {
 }
 
 func rankOf(line string) (rank, before int) {
-	lower := strings.ToLower(line)
-	for _, k := range kinds {
-		if strings.Contains(lower, k.has) && (k.line == nil || k.line.MatchString(line)) {
+	for set := kindsIn(line); set != 0; set &= set - 1 {
+		if k := &kinds[bits.TrailingZeros64(set)]; k.line == nil || k.line.MatchString(line) {
 			return k.rank, k.before
 		}
 	}
 	return 0, 0
 }
+
+// kindsIn returns the kinds whose substring a line contains. Bit i of the set stands for kinds[i]. It reads the line
+// once, because a search for each substring in turn takes most of a second for a log of 64 MiB.
+func kindsIn(line string) (set uint64) {
+	for at := range len(line) - 1 {
+		for may := kindsByStart[hashOfStart(line[at:])]; may != 0; may &= may - 1 {
+			i := bits.TrailingZeros64(may)
+			if has := kinds[i].has; strings.EqualFold(line[at:min(len(line), at+len(has))], has) {
+				set |= 1 << i
+			}
+		}
+	}
+	return set
+}
+
+// kindsByStart holds sets of kinds, by the hashOfStart of their substrings.
+var kindsByStart = func() (sets [1 << 10]uint64) {
+	for i, k := range kinds {
+		sets[hashOfStart(k.has)] |= 1 << i
+	}
+	return sets
+}()
+
+// hashOfStart returns the low five bits of the first two bytes. Those bits are equal for both cases of a letter.
+func hashOfStart(s string) int { return int(s[0]&31)<<5 | int(s[1]&31) }
 
 // changesSubject reports whether a line begins another test or a warning.
 func changesSubject(line string) bool {

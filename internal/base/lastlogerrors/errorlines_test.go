@@ -49,3 +49,19 @@ func TestALogWithoutAnErrorShowsItsEnd(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestKindsAreFoundAsByAPlainSearchWithoutACopy(t *testing.T) {
+	for _, k := range kinds {
+		for _, line := range []string{k.has, k.has[1:], k.has[:len(k.has)-1], "É " + strings.ToUpper(k.has) + "!", k.has[:1] + k.has} {
+			var set uint64
+			if n := testing.AllocsPerRun(1, func() { set = kindsIn(line) }); n > 0 {
+				t.Errorf("%q takes %.0f allocations", line, n)
+			}
+			for i, other := range kinds {
+				if want := strings.Contains(strings.ToLower(line), other.has); (set&(1<<i) != 0) != want {
+					t.Errorf("%q in %q: want %t", other.has, line, want)
+				}
+			}
+		}
+	}
+}

@@ -1,5 +1,6 @@
-// Package packagelocks knows the names of lock files, and what packages and downloads add to an action. It reads no file.
-// The client, which writes such an action, and the check of a proof, which derives it again, both use it.
+// Package packagelocks knows which lock files a command uses, what they prove about a build's packages, and what packages and
+// downloads add to an action. It opens no file and no connection. The client, which writes such an action, and the check
+// of a proof, which derives it again, both use it, so they choose the same lock files.
 package packagelocks
 
 import (

@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // launcher is a script that starts the shell $0 with the option pipefail and the script's arguments. If that shell
@@ -116,7 +117,7 @@ func readCall(words []string, shellAt int) call {
 }
 
 // replaceOption matches the options -I, -i and --replace of xargs, and the value that is attached to them.
-var replaceOption = regexp.MustCompile(`^(?:-[0oprtx]*[Ii]|--replace=)(.*)$`)
+var replaceOption = lazyregexp.New(`^(?:-[0oprtx]*[Ii]|--replace=)(.*)$`)
 
 // replacedByXargs returns the text that an xargs among the words replaces in its command, or "". It leaves out the
 // default, {}, which the launcher does not have.

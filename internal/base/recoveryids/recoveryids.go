@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Variable is the environment variable with accepted ids, with commas between them.
@@ -46,6 +47,26 @@ func Accepted(dirs ...string) [][32]byte {
 		ids = append(ids, listed(dir)...)
 	}
 	return ids
+}
+
+// FarmDir returns the directory in UserDir whose list has the ids that are known to belong to one farm, or "".
+func FarmDir(cluster [32]byte) string {
+	if UserDir() == "" {
+		return ""
+	}
+	return filepath.Join(UserDir(), "recovered", hex.EncodeToString(cluster[:]))
+}
+
+// Last returns the id that was accepted last in any of some directories, or zero, and the file of its list.
+func Last(dirs ...string) (id [32]byte, file string) {
+	var newest time.Time
+	for _, dir := range dirs {
+		ids, name := listed(dir), filepath.Join(dir, fileName)
+		if info, err := os.Stat(name); err == nil && len(ids) > 0 && !info.ModTime().Before(newest) {
+			id, file, newest = ids[len(ids)-1], name, info.ModTime()
+		}
+	}
+	return id, file
 }
 
 func listed(dir string) [][32]byte {

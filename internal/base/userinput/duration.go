@@ -3,9 +3,10 @@ package userinput
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // ErrTooLong says that a duration is longer than time.Duration can hold, some 292 years.
@@ -26,7 +27,7 @@ var units = map[string]struct {
 }
 
 var (
-	durationPart = regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)(\pL*)`)
+	durationPart = lazyregexp.New(`^([0-9]+\.?[0-9]*|\.[0-9]+)(\pL*)`)
 	errDuration  = errors.New("want a number and its unit, such as 90s, 10m, 1h30m or 1d")
 )
 

@@ -180,8 +180,8 @@ func (w *walker) object(t reflect.Type, place string) error {
 
 // names returns the JSON keys of a struct.
 func names(t reflect.Type) (out []string) {
-	for i := range t.NumField() {
-		if name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); name != "" && name != "-" {
+	for field := range t.Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" && name != "-" {
 			out = append(out, name)
 		}
 	}
@@ -194,9 +194,9 @@ func (w *walker) field(t reflect.Type, key string) (string, reflect.Type) {
 	if !w.o.ExactCase && !slices.Contains(names(t), key) {
 		same = func(name string) bool { return strings.EqualFold(name, key) }
 	}
-	for i := range t.NumField() {
-		if name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); name != "" && name != "-" && same(name) {
-			return name, t.Field(i).Type
+	for field := range t.Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" && name != "-" && same(name) {
+			return name, field.Type
 		}
 	}
 	return "", nil

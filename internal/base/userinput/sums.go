@@ -4,8 +4,9 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Sum is an entry of a list of checksums.
@@ -18,14 +19,14 @@ type Sum struct {
 var (
 	// This pattern matches a line of sha256sum. The digest is followed by two blanks, or by a blank and an asterisk for
 	// binary mode. A leading backslash means that the name contains escapes.
-	gnuSum = regexp.MustCompile(`^(\\?)([0-9a-fA-F]+)[ \t]+\*?(.+)$`)
+	gnuSum = lazyregexp.New(`^(\\?)([0-9a-fA-F]+)[ \t]+\*?(.+)$`)
 	// This pattern matches a line as BSD's sha256 and OpenSSL print it.
-	bsdSum = regexp.MustCompile(`^(?i:SHA2?-?256) ?\((.+)\) ?= ?([0-9a-fA-F]+)$`)
+	bsdSum = lazyregexp.New(`^(?i:SHA2?-?256) ?\((.+)\) ?= ?([0-9a-fA-F]+)$`)
 	// This pattern matches a line of PowerShell's Get-FileHash, whose output has a heading of two lines.
-	shellSum     = regexp.MustCompile(`^SHA256[ \t]+([0-9a-fA-F]+)[ \t]+(.+)$`)
-	shellHeading = regexp.MustCompile(`^(Algorithm\s+Hash\s+Path|-+\s+-+\s+-+)$`)
-	sheetSum     = regexp.MustCompile(`^"?[0-9a-fA-F]{64}"?[;,]|[;,]"?[0-9a-fA-F]{64}"?$`)
-	otherSum     = regexp.MustCompile(`^(?i:SHA(512|384|224|1)|MD5|BLAKE2b) ?\(`)
+	shellSum     = lazyregexp.New(`^SHA256[ \t]+([0-9a-fA-F]+)[ \t]+(.+)$`)
+	shellHeading = lazyregexp.New(`^(Algorithm\s+Hash\s+Path|-+\s+-+\s+-+)$`)
+	sheetSum     = lazyregexp.New(`^"?[0-9a-fA-F]{64}"?[;,]|[;,]"?[0-9a-fA-F]{64}"?$`)
+	otherSum     = lazyregexp.New(`^(?i:SHA(512|384|224|1)|MD5|BLAKE2b) ?\(`)
 )
 
 // otherDigests names the hash functions other than SHA-256, by the number of hex digits in their digests.

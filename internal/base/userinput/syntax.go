@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // object checks that text is exactly one JSON object.
@@ -55,6 +56,9 @@ func Syntax(text []byte, err error) error {
 		return err
 	}
 	at := min(max(int(s.Offset)-1, 0), len(text))
+	for at > 0 && at < len(text) && !utf8.RuneStart(text[at]) { // the offset lies behind the whole character
+		at--
+	}
 	p := &Problem{Line: lineAt(text, at)}
 	switch why := cause(text, at, err.Error()); {
 	case strings.HasSuffix(s.Error(), "after top-level value") && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")):
@@ -76,12 +80,12 @@ const (
 )
 
 var (
-	curly     = regexp.MustCompile("^[“”„«»‘’]")
-	curlyKey  = regexp.MustCompile(`”\s*:`)
-	curlyEnd  = regexp.MustCompile(`”\s*[,}\]]*$`)
-	comment   = regexp.MustCompile(`^(//|/\*|#)`)
-	leading   = regexp.MustCompile(`^\w+`)
-	sheetRow  = regexp.MustCompile(`^\s*("\s*\{|\{\s*[\t;,]|\{"\s*$)|"""|""\w+""`)
+	curly     = lazyregexp.New("^[“”„«»‘’]")
+	curlyKey  = lazyregexp.New(`”\s*:`)
+	curlyEnd  = lazyregexp.New(`”\s*[,}\]]*$`)
+	comment   = lazyregexp.New(`^(//|/\*|#)`)
+	leading   = lazyregexp.New(`^\w+`)
+	sheetRow  = lazyregexp.New(`^\s*("\s*\{|\{\s*[\t;,]|\{"\s*$)|"""|""\w+""`)
 	elseWords = map[string]string{"True": "true", "TRUE": "true", "False": "false", "FALSE": "false", "None": "null", "nil": "null", "yes": "true", "no": "false"}
 )
 
@@ -101,13 +105,13 @@ func cause(text []byte, at int, says string) string {
 	}
 	isDigit := func(b byte) bool { return '0' <= b && b <= '9' }
 	switch {
-	case strings.Contains(says, "escape code"):
+	case strings.Contains(says, "escape sequence"):
 		return `write \\ for a \ in a text; in a path you can also write /`
-	case strings.Contains(says, "string literal") && curlyEnd.Match(before):
+	case strings.HasSuffix(says, " in string") && curlyEnd.Match(before):
 		return curlyQuotes
-	case strings.Contains(says, "string literal") && first == '\n':
+	case strings.HasSuffix(says, " in string") && first == '\n':
 		return "a closing quote is missing at the end of this line"
-	case strings.Contains(says, "string literal"):
+	case strings.HasSuffix(says, " in string"):
 		return `a text contains a tab or another control character: remove it`
 	case (first == '}' || first == ']') && last == ',':
 		return "there must be no comma before a closing } or ]: remove it"

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // ErrNotText says that a file is not a text file.
@@ -108,7 +109,7 @@ func withoutMarks(raw []byte) []byte {
 	return marksInside.ReplaceAll(raw, []byte("$1"))
 }
 
-var marksInside = regexp.MustCompile("([\n\r])(?:" + mark + ")+")
+var marksInside = lazyregexp.New("([\n\r])(?:" + mark + ")+")
 
 // lineFeeds makes each line end with one line feed. It also removes DOS's mark for the end of a
 // file.

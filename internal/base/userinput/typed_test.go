@@ -71,7 +71,7 @@ func TestJSONMistakes(t *testing.T) {
 		{`"slots":`, `"name":`, `line 3: it has the key "name" twice, first in line 2`},
 		{`"slots":`, `"NAME":`, `line 3: it has the key "name" twice`},
 		{`"w1 — ü"`, `7`, `line 2: "name" is 7, want text in quotes, such as "7"`},
-		{`"w1 — ü"`, `"C:\Users"`, `line 2: reading its JSON: invalid character 'U' in string escape code: write \\ for a \ in a text`},
+		{`"w1 — ü"`, `"C:\Users"`, "line 2: reading its JSON: invalid escape sequence `\\U` in string: " + `write \\ for a \ in a text`},
 		{`"w1 — ü"`, `"C:\new"`, `line 2: "name" is "C:\new", which has a control character: a \ in a path is written \\`},
 		{`"w1 — ü"`, `"w1`, `closing quote is missing`},
 		{`"w1 — ü"`, `w1`, `double quotes`},

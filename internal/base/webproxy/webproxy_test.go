@@ -22,7 +22,7 @@ func TestWhichVariablesCount(t *testing.T) {
 		{"HTTPS_PROXY=a:1", "127.0.0.2:7300", "<nil>"},
 		{"HTTPS_PROXY=a:1", ":7300", "<nil>"},
 	} {
-		for _, set := range strings.Fields("HTTPS_PROXY https_proxy NO_PROXY no_proxy " + c.variables) {
+		for set := range strings.FieldsSeq("HTTPS_PROXY https_proxy NO_PROXY no_proxy " + c.variables) {
 			name, value, _ := strings.Cut(set, "=")
 			t.Setenv(name, value)
 		}

@@ -8,11 +8,11 @@ import (
 	"io"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/api/client"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/bazel/resultcheck"
 )
 
@@ -183,7 +183,7 @@ func sectionOf(e *event, label string) section {
 }
 
 // chosenFilter matches the line in which bazel coverage states its choice. No event has that value.
-var chosenFilter = regexp.MustCompile(`Using default value for --instrumentation_filter: "(.*)"\.`)
+var chosenFilter = lazyregexp.New(`Using default value for --instrumentation_filter: "(.*)"\.`)
 
 func (r *reader) readConsole(text string) {
 	if match := chosenFilter.FindStringSubmatch(text); match != nil && r.coverageFilter == "" {

@@ -6,8 +6,8 @@ import (
 	"context"
 	"io"
 	"os"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/grpc"
 
 	"gavel/internal/bazel/buildevents"
@@ -81,7 +81,7 @@ func (f *follower) publish(ctx context.Context, line []byte) {
 		return
 	}
 	event, invocation, err := buildevents.FromJSON(line)
-	if f.stream == nil && uuid.Validate(invocation) == nil {
+	if _, invalid := uuid.Parse(invocation); f.stream == nil && invalid == nil {
 		f.stream = openStream(ctx, f.conn, invocation)
 		f.started(invocation)
 	}

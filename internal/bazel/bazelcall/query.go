@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/bazel/resultcheck"
 )
 
@@ -119,7 +120,7 @@ func (b *Bazel) queryTexts(ctx context.Context, made *Made, scope graphScope) er
 }
 
 // unspellable matches the characters that a query cannot quote, or that Bazel may hold in another encoding.
-var unspellable = regexp.MustCompile(`["'[:^ascii:]]+`)
+var unspellable = lazyregexp.New(`["'[:^ascii:]]+`)
 
 // pathsPattern returns a regular expression for some paths. It has each directory once, because Bazel tries it on every action.
 func pathsPattern(paths []string) string {

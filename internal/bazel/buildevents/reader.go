@@ -6,11 +6,11 @@
 package buildevents
 
 import (
-	"regexp"
 	"strings"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/lazyregexp"
 )
 
 // The states of an invocation, in the detail of a note of KIND_STATE.
@@ -84,10 +84,10 @@ var testEnds = map[uint64]string{1: "passed", 2: "flaky", 3: "timed out", 4: "fa
 // its key is a usual one for a commit or a branch, and its value looks like one.
 var sourceKeys = []struct {
 	kind       gavelv1.InvocationNote_Kind
-	key, value *regexp.Regexp
+	key, value *lazyregexp.Regexp
 }{
-	{gavelv1.InvocationNote_KIND_COMMIT, regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_REVISION|COMMIT_SHA|GIT_COMMIT)$`), regexp.MustCompile(`^([0-9a-f]{7,64})$`)},
-	{gavelv1.InvocationNote_KIND_BRANCH, regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_BRANCH|BRANCH_NAME|GIT_BRANCH)$`), regexp.MustCompile(`^(?:refs/heads/)?([^\pC\pZ:]+)$`)},
+	{gavelv1.InvocationNote_KIND_COMMIT, lazyregexp.New(`^(STABLE_)?(BUILD_SCM_REVISION|COMMIT_SHA|GIT_COMMIT)$`), lazyregexp.New(`^([0-9a-f]{7,64})$`)},
+	{gavelv1.InvocationNote_KIND_BRANCH, lazyregexp.New(`^(STABLE_)?(BUILD_SCM_BRANCH|BRANCH_NAME|GIT_BRANCH)$`), lazyregexp.New(`^(?:refs/heads/)?([^\pC\pZ:]+)$`)},
 }
 
 // Reader reads one stream of events.

@@ -2,24 +2,25 @@ package buildevents
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
 	// secretOption matches an option with a header or a variable, and the rest of its line. Bazel prints options with
 	// --announce_rc and in some errors.
-	secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
+	secretOption = lazyregexp.New(`(--[a-z_]+_(?:header|env))[= ].*`)
 	// announced matches a line of --announce_rc up to its options. Any option of an rc file may hold a secret, such as a --define.
-	announced = regexp.MustCompile(`(^\s+(?:Inherited )?'[a-z-]+' options:|Found applicable config definition \S+ in file [^:]*:) .*`)
+	announced = lazyregexp.New(`(^\s+(?:Inherited )?'[a-z-]+' options:|Found applicable config definition \S+ in file [^:]*:) .*`)
 	// urlUser matches the user and the password in an address.
-	urlUser = regexp.MustCompile(`://[^/@\s]+@`)
+	urlUser = lazyregexp.New(`://[^/@\s]+@`)
 	// envBegins ends the line after which Bazel prints a command's environment, one variable per line. Bazel does so with
 	// --verbose_failures and --subcommands.
 	envBegins = []byte(`exec env - \`)
-	variable  = regexp.MustCompile(`^    ([^= ]+)=`)
+	variable  = lazyregexp.New(`^    ([^= ]+)=`)
 	// ownMessage matches the beginning of one of Bazel's messages, also in colour.
-	ownMessage = regexp.MustCompile(`^(\r|\x1b\[[0-9;]*[A-Za-z])*(INFO|WARNING|ERROR|FAILED|FAIL):`)
+	ownMessage = lazyregexp.New(`^(\r|\x1b\[[0-9;]*[A-Za-z])*(INFO|WARNING|ERROR|FAILED|FAIL):`)
 )
 
 // redactor removes HTTP headers and the values of environment variables from the lines of one output stream.

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 )
 
 // summarise groups the findings by cause. Changes that made the same actions run are one cause.
@@ -84,7 +86,8 @@ func (t *tracer) causeOf(reason string, changes []int, set *big.Int, executed []
 			c.Examples = append(c.Examples, &gavelv1.ExplainedAction{Target: n.Target, Mnemonic: n.Mnemonic, Output: n.Output, Page: t.Page(n)})
 		}
 	})
-	c.Sentence = sentence(t.Subject, c)
+	_, step := display.Nouns(t.Run.ID)
+	c.Sentence = sentence(cmp.Or(t.Subject, words.Count(c.Actions, step)), c)
 	return c
 }
 

@@ -131,7 +131,6 @@ func sentence(subject string, c *gavelv1.Cause) string {
 	if c.Actions == 1 {
 		its, has = "its", "has"
 	}
-	subject = cmp.Or(subject, words.Count(c.Actions, "action"))
 	switch c.Reason {
 	case New:
 		return subject + " " + has + " no earlier run to compare with"
@@ -189,9 +188,10 @@ func Details(e *gavelv1.Explanation, c *gavelv1.Cause, limit int) []string {
 	})
 	lines := Phrases(unsaid, c.MoreChanges, limit)
 	withheld := slices.ContainsFunc(c.Changes, (*gavelv1.Change).GetWithheld)
+	_, step := display.Nouns(e.Invocation)
 	switch {
 	case c.Indirect > 0 && c.Indirect < c.Actions:
-		lines = append(lines, fmt.Sprintf("The change reached %d directly, and %d through the outputs of other actions.", c.Actions-c.Indirect, c.Indirect))
+		lines = append(lines, fmt.Sprintf("The change reached %d directly, and %d through the outputs of other %ss.", c.Actions-c.Indirect, c.Indirect, step))
 	case c.Reason == Same && e.Invocation == "":
 		lines = append(lines, "gavel submit takes an earlier result only with --cache, and only if it was verified.")
 	case c.Reason == Same && !ofJobs(e):
@@ -203,7 +203,7 @@ func Details(e *gavelv1.Explanation, c *gavelv1.Cause, limit int) []string {
 		lines = append(lines, jobAdvice(c)...)
 	}
 	if withheld {
-		lines = append(lines, "Only an account that can read both actions sees the values.")
+		lines = append(lines, "Only an account that can read both "+step+"s sees the values.")
 	}
 	return lines
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -208,9 +209,7 @@ func (j *judging) judgeUploads(wrong map[lineage.Sum]string) {
 		if u.Withdrawn {
 			f.Kind = Refuted
 		}
-		for sum, path := range u.Wrong {
-			wrong[sum] = path
-		}
+		maps.Copy(wrong, u.Wrong)
 		if u.Withdrawn || !j.Shipment.judgesBytes(u) {
 			j.add(f)
 		}

@@ -2,10 +2,10 @@ package resultcheck
 
 import (
 	"crypto/sha256"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/proof/lineage"
 )
 
@@ -61,7 +61,7 @@ func (f parameterFormat) cut(arguments []string, spell func(string) string, file
 func unquoted(argument string) string { return argument }
 
 // shellSafe matches the arguments that Bazel's ShellEscaper leaves as they are. A tilde is safe in its newer versions.
-var shellSafe = regexp.MustCompile(`^[a-zA-Z0-9@%\-_+:,./][a-zA-Z0-9@%\-_+:,./~]*$`)
+var shellSafe = lazyregexp.New(`^[a-zA-Z0-9@%\-_+:,./][a-zA-Z0-9@%\-_+:,./~]*$`)
 
 func shellQuoted(argument string) string {
 	if shellSafe.MatchString(argument) {
@@ -70,7 +70,7 @@ func shellQuoted(argument string) string {
 	return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 }
 
-var gccSpecial = regexp.MustCompile(`['"\\ \t\r\n\f\v]`)
+var gccSpecial = lazyregexp.New(`['"\\ \t\r\n\f\v]`)
 
 func gccQuoted(argument string) string {
 	if argument == "" {

@@ -121,7 +121,7 @@ func (s *Shipment) Accepted() []string { return s.accepted }
 // addPath adds a file, or all files below a directory, to the shipment. It follows links until it reaches an artifact.
 func (s *Shipment) addPath(name string) error {
 	at := name
-	for links := 0; links < maxLinks; links++ {
+	for links := range maxLinks {
 		dir, err := filepath.EvalSymlinks(filepath.Dir(filepath.Clean(at)))
 		if err == nil {
 			dir, err = filepath.Abs(dir)

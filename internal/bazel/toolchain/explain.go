@@ -3,6 +3,8 @@ package toolchain
 import (
 	"fmt"
 	"regexp"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // These are parts of the patterns below.
@@ -40,9 +42,9 @@ var symptoms = []struct{ pattern, cause, remedy string }{
 // Explain returns advice if the console output of a failed build shows that the client's compiler and the farm's differ.
 // It returns "" for any other failure. The output may have colour codes. The advice may quote a worker's text.
 func Explain(console string) (advice string) {
-	text := regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]|\r").ReplaceAllString(console, "")
+	text := lazyregexp.New("\x1b\\[[0-9;?]*[A-Za-z]|\r").ReplaceAllString(console, "")
 	for _, s := range symptoms {
-		found := regexp.MustCompile(s.pattern).FindStringSubmatch(text)
+		found := lazyregexp.New(s.pattern).FindStringSubmatch(text)
 		if found == nil {
 			continue
 		}

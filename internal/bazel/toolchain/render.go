@@ -75,7 +75,7 @@ var withoutDates = []string{"-Wno-builtin-macro-redefined", `-D__DATE__="redacte
 // actions that need it.
 func (c *Compiler) toolPaths() map[string]string {
 	paths := map[string]string{"gcc": c.Path}
-	for _, name := range strings.Fields("ar c++filt cpp dwp gcov ld llvm-cov llvm-profdata nm objcopy objdump strip") {
+	for name := range strings.FieldsSeq("ar c++filt cpp dwp gcov ld llvm-cov llvm-profdata nm objcopy objdump strip") {
 		paths[name] = cmp.Or(c.tools[name], "/usr/bin/"+name)
 	}
 	return paths

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 
 	"gavel/api/refusal"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/project/detect"
 )
 
@@ -41,7 +41,7 @@ func findRules(dir string, warn func(string)) (rulesCC string, _ error) {
 // as "latest", a fork or a commit.
 func pinnedMajor(dir string) int {
 	text, _ := os.ReadFile(filepath.Join(dir, ".bazelversion")) // an unreadable file pins nothing
-	found := regexp.MustCompile(`^\s*(\d+)(?:[.\s]|$)`).FindSubmatch(text)
+	found := lazyregexp.New(`^\s*(\d+)(?:[.\s]|$)`).FindSubmatch(text)
 	if found == nil {
 		return 0
 	}

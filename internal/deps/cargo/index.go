@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // entry is a version of a crate in the index of a registry.
@@ -55,7 +56,7 @@ func indexPrefix(name string) string {
 
 // rustVersion matches the rust-version values that are valid in an index. Old versions of cargo published other forms,
 // which current cargo refuses.
-var rustVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+){0,2}$`)
+var rustVersion = lazyregexp.New(`^[0-9]+(\.[0-9]+){0,2}$`)
 
 // indexLine returns the line that describes a crate in the index of its registry.
 func (m *manifest) indexLine(c *crate) ([]byte, error) {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -91,8 +91,8 @@ type lockPackage struct {
 // These patterns match the crate names and versions that cargo allows. Others are refused, because names and versions
 // become parts of paths and URLs.
 var (
-	crateName    = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
-	crateVersion = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+(-[A-Za-z0-9.-]+)?(\+[A-Za-z0-9.-]+)?$`)
+	crateName    = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
+	crateVersion = lazyregexp.New(`^[0-9]+\.[0-9]+\.[0-9]+(-[A-Za-z0-9.-]+)?(\+[A-Za-z0-9.-]+)?$`)
 )
 
 // readLock returns the external crates that a lock file lists. Crates from git have no hash. name is the lock file's

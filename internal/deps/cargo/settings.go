@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // settings holds the parts of cargo's config.toml files that say where crates come from. All paths are absolute.
@@ -126,13 +127,13 @@ func readSettings(path string, trusted bool, depth int) (*settings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	for i := len(includes) - 1; i >= 0; i-- { // the last one counts most
-		at := includes[i].path
+	for _, include := range slices.Backward(includes) { // the last one counts most
+		at := include.path
 		if !filepath.IsAbs(at) {
 			at = filepath.Join(filepath.Dir(path), at)
 		}
 		other, err := readSettings(at, trusted, depth+1)
-		if includes[i].optional && errors.Is(err, fs.ErrNotExist) {
+		if include.optional && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {

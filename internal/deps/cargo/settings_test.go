@@ -49,7 +49,7 @@ func TestSettings(t *testing.T) {
 				}
 			}
 			t.Setenv("HOME", filepath.Join(dir, "home"))
-			for _, v := range strings.Fields(strings.ReplaceAll(c.env, "DIR", dir)) {
+			for v := range strings.FieldsSeq(strings.ReplaceAll(c.env, "DIR", dir)) {
 				key, value, _ := strings.Cut(v, "=")
 				t.Setenv(key, value)
 			}

@@ -3,9 +3,10 @@ package fetch
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Commit is a dependency that a lock file pins to a commit of a git repository. The commit's id serves as the
@@ -26,13 +27,13 @@ type Commit struct {
 }
 
 var (
-	commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
-	hexOnly  = regexp.MustCompile(`^[0-9a-fA-F]{7,40}$`)
-	refName  = regexp.MustCompile(`^(HEAD|refs(/[\w+@][\w.+@-]*)+)$`)
+	commitID = lazyregexp.New(`^[0-9a-f]{40}$`)
+	hexOnly  = lazyregexp.New(`^[0-9a-fA-F]{7,40}$`)
+	refName  = lazyregexp.New(`^(HEAD|refs(/[\w+@][\w.+@-]*)+)$`)
 	// repositoryURL and repositorySCP match the two accepted forms of a repository's address. Git cannot mistake either
 	// form for an option, or for a helper program such as ext::.
-	repositoryURL = regexp.MustCompile(`^(file://|(https?|ssh|git)://[^-/])[^\x00-\x1f"\\]*$`)
-	repositorySCP = regexp.MustCompile(`^(?:ssh://)?(\w[\w.-]*@\w[\w.-]*):([A-Za-z_~/][^\x00-\x20"\\]*)$`)
+	repositoryURL = lazyregexp.New(`^(file://|(https?|ssh|git)://[^-/])[^\x00-\x1f"\\]*$`)
+	repositorySCP = lazyregexp.New(`^(?:ssh://)?(\w[\w.-]*@\w[\w.-]*):([A-Za-z_~/][^\x00-\x20"\\]*)$`)
 )
 
 // NewCommit validates a repository's address and a commit's id, and returns the Commit. The address may begin with

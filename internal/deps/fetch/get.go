@@ -91,8 +91,7 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 	}}
 	answer, err := client.Do(request)
 	if err != nil {
-		var inner *url.Error // its text has the URL, which may have a password
-		if errors.As(err, &inner) {
+		if inner, ok := errors.AsType[*url.Error](err); ok { // its text has the URL, which may have a password
 			err = inner.Err
 		}
 		return nil, nil, fmt.Errorf("sending a request to %s: %w", host(s.URL), err)

@@ -2,10 +2,13 @@ package fetch
 
 import (
 	"archive/zip"
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"hash/crc32"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -67,7 +70,8 @@ func (c *Client) repack(g *Got) (Got, error) {
 func writeStored(to io.Writer, files []*zip.File) error {
 	const version = 20 // 2.0, as package zip writes it
 	slices.SortStableFunc(files, func(a, b *zip.File) int { return strings.Compare(a.Name, b.Name) })
-	out, left := zip.NewWriter(to), uint64(maxModuleBytes-zipEndBytes)
+	target := &struct{ io.Writer }{to}
+	out, left := zip.NewWriter(target), uint64(maxModuleBytes-zipEndBytes)
 	for _, f := range files {
 		size, sum := f.UncompressedSize64, crc32.NewIEEE() // a zip may state zero in place of the checksum
 		headers := uint64(zipHeadersBytes + 2*len(f.Name))
@@ -86,7 +90,26 @@ func writeStored(to io.Writer, files []*zip.File) error {
 			return err
 		}
 	}
-	return out.Close()
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	var directory bytes.Buffer
+	target.Writer = &directory
+	if err := out.Close(); err != nil {
+		return err
+	}
+	if len(files) >= math.MaxUint16 {
+		deferToZip64(directory.Bytes())
+	}
+	_, err := directory.WriteTo(to)
+	return err
+}
+
+// deferToZip64 sets the size and the offset in a zip's last record to their maximum, which sends a reader to the record
+// of zip64. Recipe 2 has these bytes, and package zip writes the real values.
+func deferToZip64(directory []byte) {
+	const sizeFromEnd = 10 // the size, the offset, and the length of an empty comment
+	binary.LittleEndian.PutUint64(directory[len(directory)-sizeFromEnd:], math.MaxUint64)
 }
 
 func copyMember(to io.Writer, f *zip.File) error {

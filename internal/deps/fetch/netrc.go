@@ -62,7 +62,7 @@ func netrc(address string, others bool) http.Header {
 func findNetrcLogin(text, host string, others bool) (user, password string, ok bool) {
 	var words []string
 	macro := false
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		fields := strings.Fields(line)
 		if macro = macro && len(fields) > 0; macro {
 			continue // a macro ends with an empty line

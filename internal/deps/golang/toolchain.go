@@ -4,16 +4,16 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
 	"golang.org/x/mod/module"
 
 	"gavel/internal/base/hostos"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
-var release = regexp.MustCompile(`^go1\.\d+(\.|rc|beta)\d+$`)
+var release = lazyregexp.New(`^go1\.\d+(\.|rc|beta)\d+$`)
 
 // IsRelease reports whether a value of GOTOOLCHAIN names one release, such as go1.24.1.
 func IsRelease(name string) bool { return release.MatchString(name) }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/hostos"
 )
 
@@ -44,7 +45,7 @@ func (p *project) completeSum(ctx context.Context, dir string, work *modfile.Wor
 		}
 		fmt.Fprintf(&text, "replace %q %s => %q %s\n", r.Old.Path, r.Old.Version, to, r.New.Version)
 	}
-	temporary, err := os.MkdirTemp("", "gavel-go-*")
+	temporary, err := atomicdir.Scratch("gavel-go")
 	if err != nil {
 		return nil, err
 	}

@@ -9,11 +9,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -48,7 +48,7 @@ func Read(path string) (text []byte, recoded bool, err error) {
 	return text, !bytes.Equal(text, bytes.ReplaceAll(raw, []byte("\r\n"), []byte("\n"))), Conflict(text)
 }
 
-var conflict = regexp.MustCompile(`(?m)^(<{7}|={7}|>{7}|\|{7})( |$)`)
+var conflict = lazyregexp.New(`(?m)^(<{7}|={7}|>{7}|\|{7})( |$)`)
 
 // Conflict returns an error if a text contains git's merge conflict markers.
 func Conflict(text []byte) error {
@@ -62,11 +62,11 @@ func Conflict(text []byte) error {
 // mistakes lists characters that editors and web pages put into a text by accident, and for which parsers give poor
 // error messages.
 var mistakes = []struct {
-	form *regexp.Regexp
+	form *lazyregexp.Regexp
 	is   string
 }{
-	{regexp.MustCompile("(?m)^```"), "begins with ```, as in Markdown: remove that line"},
-	{regexp.MustCompile(`\x{a0}`), "has a no-break space: type a plain blank there"},
+	{lazyregexp.New("(?m)^```"), "begins with ```, as in Markdown: remove that line"},
+	{lazyregexp.New(`\x{a0}`), "has a no-break space: type a plain blank there"},
 }
 
 // Mistake returns the likely reason why a parser rejected a text, as a sentence to append to the error. It returns ""

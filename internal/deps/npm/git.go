@@ -2,10 +2,10 @@ package npm
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -14,13 +14,13 @@ var hosts = map[string]string{"github": "github.com", "gitlab": "gitlab.com", "b
 
 // hosted lists the patterns of addresses that name a commit at one of `hosts`. Their groups are the host's short name,
 // the repository and the commit.
-var hosted = []*regexp.Regexp{
-	regexp.MustCompile(`^(github|gitlab|bitbucket):([\w./-]+?)(?:\.git)?#(\w+)$`),
-	regexp.MustCompile(`^(?:git\+)?(?:ssh|https|git)://(?:git@)?(github|gitlab|bitbucket)\.(?:com|org)[/:]([\w./-]+?)(?:\.git)?#(\w+)$`),
-	regexp.MustCompile(`^https://codeload\.(github)\.com/([\w./-]+)/tar\.gz/([0-9a-f]{40})$`),
-	regexp.MustCompile(`^https://(gitlab)\.com/([\w./-]+)/repository/archive\.tar\.gz\?ref=([0-9a-f]{40})$`),
-	regexp.MustCompile(`^https://(gitlab)\.com/([\w./-]+)/-/archive/([0-9a-f]{40})/[\w.-]+$`),
-	regexp.MustCompile(`^https://(bitbucket)\.org/([\w./-]+)/get/([0-9a-f]{40})\.tar\.gz$`),
+var hosted = []*lazyregexp.Regexp{
+	lazyregexp.New(`^(github|gitlab|bitbucket):([\w./-]+?)(?:\.git)?#(\w+)$`),
+	lazyregexp.New(`^(?:git\+)?(?:ssh|https|git)://(?:git@)?(github|gitlab|bitbucket)\.(?:com|org)[/:]([\w./-]+?)(?:\.git)?#(\w+)$`),
+	lazyregexp.New(`^https://codeload\.(github)\.com/([\w./-]+)/tar\.gz/([0-9a-f]{40})$`),
+	lazyregexp.New(`^https://(gitlab)\.com/([\w./-]+)/repository/archive\.tar\.gz\?ref=([0-9a-f]{40})$`),
+	lazyregexp.New(`^https://(gitlab)\.com/([\w./-]+)/-/archive/([0-9a-f]{40})/[\w.-]+$`),
+	lazyregexp.New(`^https://(bitbucket)\.org/([\w./-]+)/get/([0-9a-f]{40})\.tar\.gz$`),
 }
 
 // parseHosted returns the host, the repository and the commit that an address names. It returns empty strings unless the

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -16,7 +16,7 @@ type values map[string]string
 
 const between = "\n\n"
 
-var iniLine = regexp.MustCompile(`^\s*([^=]+?)\s*(?:=(.*))?$`)
+var iniLine = lazyregexp.New(`^\s*([^=]+?)\s*(?:=(.*))?$`)
 
 // parseINI reads a .npmrc file.
 func parseINI(raw []byte) (values, error) {
@@ -80,7 +80,7 @@ func unquote(text string) string {
 }
 
 // variable matches ${NAME} and ${NAME?}. The second form expands to "" if the variable is not set.
-var variable = regexp.MustCompile(`(\\*)\$\{([^${}?]+)(\?)?\}`)
+var variable = lazyregexp.New(`(\\*)\$\{([^${}?]+)(\?)?\}`)
 
 // expand replaces environment variables in text by their values. It leaves a variable as written if the variable is not
 // set, or follows a backslash.

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -58,7 +58,7 @@ type lock struct {
 	old     bool    // version 1, which has not all that npm needs to know
 }
 
-var conflict = regexp.MustCompile(`(?m)^(<<<<<<<|>>>>>>>) `)
+var conflict = lazyregexp.New(`(?m)^(<<<<<<<|>>>>>>>) `)
 
 // parseLock reads a lock file of any version.
 func parseLock(raw []byte) (*lock, error) {
@@ -146,9 +146,9 @@ func cutLast(s, sep string) (before, after string, found bool) {
 
 // These patterns match the values that lock files of version 1 may have in place of a version number.
 var (
-	alias   = regexp.MustCompile(`^npm:(.+)@([^@]+)$`)
-	source  = regexp.MustCompile(`^[a-z+]+:`) // a URL, or a repository such as github:user/name
-	tarball = regexp.MustCompile(`(?i)\.(tgz|tar\.gz|tar)$`)
+	alias   = lazyregexp.New(`^npm:(.+)@([^@]+)$`)
+	source  = lazyregexp.New(`^[a-z+]+:`) // a URL, or a repository such as github:user/name
+	tarball = lazyregexp.New(`(?i)\.(tgz|tar\.gz|tar)$`)
 )
 
 // readDependencies parses the nested "dependencies" object of a lock file of version 1.

@@ -10,12 +10,12 @@ import (
 	"iter"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
 )
@@ -76,7 +76,7 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 	}
 	top := documents[len(documents)-1]
 	switch version := field(top, "lockfileVersion").Value; {
-	case !regexp.MustCompile(`^[569](\.\d+)?$`).MatchString(version):
+	case !lazyregexp.New(`^[569](\.\d+)?$`).MatchString(version):
 		return nil, fmt.Errorf("its lockfileVersion is %.20q, but gavel reads only versions 5, 6 and 9", version)
 	case len(field(field(field(documents[0], "importers"), "."), "configDependencies").Content) > 0:
 		return nil, errors.New("the file has configDependencies, which pnpm can only download from a registry: upload node_modules with the project, and give --lock none")
@@ -87,7 +87,7 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 }
 
 // pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
-var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
+var pnpmKey = lazyregexp.New(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
 // isOptional reports whether an entry has optional: true. YAML also has True and TRUE. A release does not count these,
 // because its packages must stay those of stored releases.

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
 )
@@ -22,10 +22,10 @@ import (
 const pnpmDir = "pnpm"
 
 var (
-	pnpmVersion = regexp.MustCompile(`^\d+\.\d+\.\d+[\w.+-]*$`)
+	pnpmVersion = lazyregexp.New(`^\d+\.\d+\.\d+[\w.+-]*$`)
 	// connection matches the names of settings that give a registry's address or credentials. Their values may contain
 	// secrets.
-	connection = regexp.MustCompile(`(?i)^(//|_|key$|cert$)|auth|token|password|secret|username|(registry|proxy)$`)
+	connection = lazyregexp.New(`(?i)^(//|_|key$|cert$)|auth|token|password|secret|username|(registry|proxy)$`)
 )
 
 // addToMirror adds a package to the file-based registry, at the path where pnpm looks for it.

@@ -9,10 +9,10 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -193,7 +193,7 @@ func (s *settings) via(host string) fetch.Via {
 	return v
 }
 
-var commas = regexp.MustCompile(`[,\s]+`)
+var commas = lazyregexp.New(`[,\s]+`)
 
 // bypassesProxy reports whether the noproxy setting or NO_PROXY lists a host.
 func (s *settings) bypassesProxy(host string) bool {

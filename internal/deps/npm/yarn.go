@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -18,11 +18,11 @@ var errYarn2 = errors.New("the lock file is from Yarn 2 or newer, which hashes i
 	"`YARN_ENABLE_GLOBAL_CACHE=false yarn install --immutable` in the project, upload .yarn/cache with the project, and give --lock none")
 
 var (
-	yarnHead  = regexp.MustCompile(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
-	yarnField = regexp.MustCompile(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w./-][\w.+/=#?@-]*))$`)
-	yarnAlias = regexp.MustCompile(`^npm:(@?[^@]+)`)
+	yarnHead  = lazyregexp.New(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
+	yarnField = lazyregexp.New(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w./-][\w.+/=#?@-]*))$`)
+	yarnAlias = lazyregexp.New(`^npm:(@?[^@]+)`)
 	// yarnScope extracts the scope from a tarball's URL. In a registry's URL, the package's name comes before /-/.
-	yarnScope = regexp.MustCompile(`/(@[^/]+)(?:/|%2f)[^/]+/(?:-|_attachments)/(?:@[^/]+/)?[^/]+$`)
+	yarnScope = lazyregexp.New(`/(@[^/]+)(?:/|%2f)[^/]+/(?:-|_attachments)/(?:@[^/]+/)?[^/]+$`)
 )
 
 // parseYarn parses a yarn.lock of Yarn 1. Each entry's field `where` names its line.
@@ -86,7 +86,7 @@ func (r *lockReader) addYarnLock(text []byte) error {
 	return nil
 }
 
-var yarnGit = regexp.MustCompile(`^(git[+:@]|ssh:)|\.git#\w+$`)
+var yarnGit = lazyregexp.New(`^(git[+:@]|ssh:)|\.git#\w+$`)
 
 // addToYarnMirror adds one package to Yarn's offline mirror, under the file name that Yarn looks for.
 func (r *lockReader) addToYarnMirror(e *entry) error {

@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -103,7 +103,7 @@ func withLogin(address, prefix, name string) string {
 	return u.String()
 }
 
-var notAlphanumeric = regexp.MustCompile(`[^A-Za-z0-9]`)
+var notAlphanumeric = lazyregexp.New(`[^A-Za-z0-9]`)
 
 func secret(u *url.Userinfo) string {
 	password, _ := u.Password()

@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"deps.dev/util/pypi"
-	"deps.dev/util/semver"
 	"github.com/pelletier/go-toml/v2"
 
 	"gavel/internal/deps/fetch"
@@ -169,28 +168,12 @@ func decompress(f io.ReadSeeker) (io.Reader, error) {
 func unmetNeeds(needs []string, chosen []*choice, on machine) (out []string) {
 	for _, text := range needs {
 		need, err := pypi.ParseDependency(text)
-		if err != nil {
+		if err != nil || !mayApply(need, every, on) {
 			continue
 		}
-		if m, err := parseMarker(need.Environment, on); need.Environment != "" && err == nil && every.where(func(minor int) bool { return m(minor) != no }) == 0 {
-			continue
-		}
-		if !slices.ContainsFunc(chosen, func(c *choice) bool { return c.meets(need) }) {
+		if !slices.ContainsFunc(chosen, func(c *choice) bool { return Meets(c.name, c.version, need) }) {
 			out = append(out, need.Name)
 		}
 	}
 	return out
-}
-
-// meets reports whether the chosen package satisfies a build requirement. Since version 70.1, setuptools also satisfies
-// a requirement for wheel.
-func (c *choice) meets(need pypi.Dependency) bool {
-	within := func(constraint string) bool {
-		limit, err := semver.PyPI.ParseConstraint(constraint)
-		return err != nil || c.version == "" || limit.Match(c.version)
-	}
-	if need.Name == wheelPackage && c.name == "setuptools" && within(">=70.1") && c.version != "" {
-		return true
-	}
-	return c.name == need.Name && within(need.Constraint)
 }

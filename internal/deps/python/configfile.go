@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -48,7 +48,7 @@ func configFiles() (out []string) {
 	return out
 }
 
-var section = regexp.MustCompile(`^\[(.+)\]`)
+var section = lazyregexp.New(`^\[(.+)\]`)
 
 // parseConfig parses a file as Python's configparser does. The keys of the result are SECTION.OPTION. The lines of a
 // multi-line value are joined with line feeds.

@@ -3,12 +3,13 @@ package python
 import (
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"deps.dev/util/pypi"
 	"deps.dev/util/semver"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // packageFile is the parsed file name of a wheel or a source archive.
@@ -20,7 +21,7 @@ type packageFile struct {
 
 // safeName matches the valid names of files that pip installs. Names must be checked because they become paths in the
 // build.
-var safeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+!-]*$`)
+var safeName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._+!-]*$`)
 
 // archives lists the file extensions of the source archives that pip can unpack.
 var archives = []string{".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tbz", ".tar.xz", ".txz", ".tar"}

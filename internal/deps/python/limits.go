@@ -22,6 +22,8 @@ const (
 	// lookupsAtOnce is how many projects are looked up at the same time. The lookups are cheap for indexes, which answer
 	// from caches.
 	lookupsAtOnce = 16
+	// pipExitTimeout is how long the programs that pip has started may keep its output open after its end.
+	pipExitTimeout = time.Second
 	// keyringTimeout is the timeout for the program keyring. It is long enough for a keyring that asks another machine,
 	// and ends the wait if a user never answers the keyring's prompt.
 	keyringTimeout = time.Minute

@@ -2,8 +2,9 @@ package python
 
 import (
 	"os"
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // line is a logical line of a requirements file, as pip reads it: a line that ends with a backslash is joined with the
@@ -15,9 +16,9 @@ type line struct {
 }
 
 var (
-	comment  = regexp.MustCompile(`(^|\s+)#.*$`)
-	remark   = regexp.MustCompile(`^\s*#`)
-	variable = regexp.MustCompile(`\$\{[A-Z0-9_]+\}`)
+	comment  = lazyregexp.New(`(^|\s+)#.*$`)
+	remark   = lazyregexp.New(`^\s*#`)
+	variable = lazyregexp.New(`\$\{[A-Z0-9_]+\}`)
 )
 
 func splitLines(text string) (out []line) {

@@ -3,13 +3,13 @@ package python
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"deps.dev/util/pypi"
 	"deps.dev/util/semver"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 )
 
@@ -51,9 +51,9 @@ func (q *requirement) place() string {
 }
 
 var (
-	named   = regexp.MustCompile(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
-	pinned  = regexp.MustCompile(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
-	address = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
+	named   = lazyregexp.New(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
+	pinned  = lazyregexp.New(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
+	address = lazyregexp.New(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
 )
 
 // parseRequirement parses the part of a line before its options. plain is the same text with environment variables left
@@ -139,11 +139,11 @@ func nameOf(target string) string {
 }
 
 func cutMarker(text string) (target, condition string) {
-	if at := strings.Index(text, " ;"); at >= 0 {
-		return strings.TrimSpace(text[:at]), text[at+2:]
+	if before, after, ok := strings.Cut(text, " ;"); ok {
+		return strings.TrimSpace(before), after
 	}
-	if at := strings.Index(text, "; "); at >= 0 {
-		return text[:at], text[at+2:]
+	if before, after, ok := strings.Cut(text, "; "); ok {
+		return before, after
 	}
 	return text, ""
 }

@@ -27,7 +27,7 @@ type uvSettings struct {
 // dir, and packages are the packages in the lock file.
 func uvIndexes(web *fetch.Client, dir, below string, packages []locked) (out []string) {
 	for _, variable := range []string{"UV_INDEX", "UV_DEFAULT_INDEX", "UV_EXTRA_INDEX_URL", "UV_INDEX_URL"} {
-		for _, address := range strings.Fields(os.Getenv(variable)) {
+		for address := range strings.FieldsSeq(os.Getenv(variable)) {
 			if name, rest, named := strings.Cut(address, "="); named && !strings.Contains(name, ":") {
 				address = withLogin(rest, "UV_INDEX_", name)
 			}

@@ -99,7 +99,7 @@ func (e *ownEngine) unmountOrphans(t *testing.T, mounted []string) {
 	if err != nil {
 		t.Fatalf("listing the containers of the test's engine: %v", err)
 	}
-	for _, id := range strings.Fields(string(ids)) {
+	for id := range strings.FieldsSeq(string(ids)) {
 		// A worker may have removed it meanwhile, and its mount with it.
 		dir, err := exec.Command("docker", "--host", e.host, "inspect", "--format", "{{.GraphDriver.Data.MergedDir}}", id).Output()
 		if err == nil {

@@ -43,7 +43,7 @@ func TestStrangerIsPaidOut(t *testing.T) {
 	says(t, client.ExitDone, "gavel worker stake stranger", nil, "worker", "join", invite(f, "--worker", "--operator", "acme"), "--dir", home, "--name", "stranger", "--price", "0.5")
 	started(t, "worker", "--config", filepath.Join(home, "worker.json"))
 
-	says(t, client.ExitDone, "a bank's folder", nil, "treasurer", "folder", bank, "init")
+	says(t, client.ExitDone, "", nil, "treasurer", "run", "--once", "--folder", bank, "--farm", f.Dir) // makes the folder
 	save(t, filepath.Join(bank, "payees.csv"), "account,destination\nstranger,XX00 1234 5678\n")
 	save(t, filepath.Join(bank, "incoming", "december.csv"), "\ufeffReference;Account;Amount\r\n001;requester;100,50\r\n002;stranger;100\r\n")
 	first := started(t, "treasurer", "run", "--folder", bank, "--every", "200ms", "--farm", f.Dir)
@@ -57,6 +57,9 @@ func TestStrangerIsPaidOut(t *testing.T) {
 		return f.Account("stranger").Available > 0 && strings.Contains(f.Cli(client.ExitDone, "worker", "list"), "stranger")
 	}, "the stranger has no credits, or has not registered")
 	says(t, client.ExitDone, "booked already", nil, "account", "deposit", "stranger", "100", "--reference", "002", "--farm", f.Dir)
+	says(t, client.ExitUsage, "check the folder's name", nil, "treasurer", "run", "--once", "--folder", bank+"-mistyped", "--farm", f.Dir)
+	says(t, client.ExitDone, "a bank's folder", nil, "treasurer", "folder", bank+"-second", "init")
+	says(t, client.ExitDone, "No backup has that key", nil, "backup", filepath.Join(t.TempDir(), "backup.tar"), "--farm", f.Dir)
 	stranger(client.ExitUsage, "not the treasurer's key", "account", "deposit", "stranger", "100", "--reference", "003")
 	stranger(client.ExitDone, "has a stake of 100", "worker", "stake", "stranger", "100")
 	stranger(client.ExitUsage, "no credits available", "account", "payout", "all")

@@ -88,12 +88,12 @@ var managers = []manager{
 				}}
 			}
 			return private(adaSecret, must(packageregistry.NewGo(
-					module("greet", "require (\nexample.org/assert v1.0.0\nexample.org/leaf v1.0.0\n)\n", `const Text = "hello world"`, `import _ "example.org/assert"`),
-					module("assert", "", "", ""), module("leaf", "", "", ""),
-				))(t)), texts{
-					"go.mod":  "module example.org/app\n\ngo 1.23\n\nrequire example.org/greet v1.0.0\n",
-					"main.go": "package main\n\nimport \"example.org/greet\"\n\nfunc main() { println(greet.Text) }\n",
-				}
+				module("greet", "require (\nexample.org/assert v1.0.0\nexample.org/leaf v1.0.0\n)\n", `const Text = "hello world"`, `import _ "example.org/assert"`),
+				module("assert", "", "", ""), module("leaf", "", "", ""),
+			))(t)), texts{
+				"go.mod":  "module example.org/app\n\ngo 1.23\n\nrequire example.org/greet v1.0.0\n",
+				"main.go": "package main\n\nimport \"example.org/greet\"\n\nfunc main() { println(greet.Text) }\n",
+			}
 		},
 		lock: "go mod tidy; if grep leaf go.sum; then exit 1; fi",
 		everyday: `go version; export CGO_ENABLED=0; go mod download; go mod verify; go mod tidy -diff; go list -m all; go mod graph; go mod why -m example.org/assert
@@ -114,12 +114,12 @@ var managers = []manager{
 		name: "cargo", env: "RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_SPARSE_REGISTRY=true", home: texts{".cargo/config.toml": packageregistry.CargoConfig("WEB")},
 		registry: func(t *testing.T) (http.Handler, texts) {
 			return must(packageregistry.NewCargo(
-					packageregistry.CargoCrate{Name: "greet", Version: "1.0.0", Files: texts{"src/lib.rs": `pub fn greet() { println!("hello {}", world::NAME) }`}, Dependencies: []packageregistry.CargoDependency{{Name: "world", Version: "2"}}},
-					packageregistry.CargoCrate{Name: "world", Version: "2.1.0", Files: texts{"src/lib.rs": `pub const NAME: &str = "world";`}},
-				))(t), texts{
-					"Cargo.toml":  "[package]\nname = 'app'\nversion = '0.1.0'\nedition = '2021'\n[dependencies]\ngreet = '1'\n",
-					"src/main.rs": "fn main() { greet::greet() }\n#[test]\nfn runs() { main() }\n",
-				}
+				packageregistry.CargoCrate{Name: "greet", Version: "1.0.0", Files: texts{"src/lib.rs": `pub fn greet() { println!("hello {}", world::NAME) }`}, Dependencies: []packageregistry.CargoDependency{{Name: "world", Version: "2"}}},
+				packageregistry.CargoCrate{Name: "world", Version: "2.1.0", Files: texts{"src/lib.rs": `pub const NAME: &str = "world";`}},
+			))(t), texts{
+				"Cargo.toml":  "[package]\nname = 'app'\nversion = '0.1.0'\nedition = '2021'\n[dependencies]\ngreet = '1'\n",
+				"src/main.rs": "fn main() { greet::greet() }\n#[test]\nfn runs() { main() }\n",
+			}
 		},
 		lock: "cargo generate-lockfile",
 		everyday: `cargo --version; cargo fetch --locked; cargo tree >listed; sed 1d listed; cargo metadata --format-version 1 >listed; grep -o '"source":"[^"]*"' listed

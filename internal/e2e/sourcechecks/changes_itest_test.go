@@ -151,6 +151,7 @@ var fieldChanges = []change{
 		p.set("exclude", `[{ v = "2" }]`)
 	}},
 	setting("manual", "true"),
+	setting("own-version", "true"),
 	{name: "outputs gets a path", apply: func(p *project) {
 		more := strings.Replace(strings.Trim(p.tables["jobs.app"]["outputs"], `["]`), "app", "app-more", 1)
 		appending("", "outputs", `, "`+more+`"`).apply(p)
@@ -171,9 +172,9 @@ var fieldChanges = []change{
 		delete(p.tables["jobs.app"], "env")
 		p.tables["defaults"] = table{"env": `{ MODE = "debug" }`}
 	}},
-	setting("lock", `["requirements-dev.txt"]`).on("packages").opening("packages of a dir", "dir without git"),
+	setting("lock", `["requirements-dev.txt"]`).on("packages", "packages of a dir", "dir without git"),
 	setting("lock", "[]").on("packages", "packages of a dir"),
-	removing("lock").opening("packages", "packages of a dir"),
+	removing("lock", "packages", "packages of a dir"),
 	{name: "fetch has another file", about: []string{"download", "packages"}, apply: func(p *project) { p.set("fetch", "[%q]", p.download("a/two", "got.txt")) }},
 	{name: "fetch has another path", about: []string{"download"}, apply: func(p *project) { p.set("fetch", "[%q]", p.download("a/one", "src/got.txt")) }},
 	{name: "fetch has another address", about: []string{"download"}, apply: func(p *project) { p.set("fetch", "[%q]", p.download("b/one", "got.txt")) }},

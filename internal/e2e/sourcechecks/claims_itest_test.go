@@ -5,6 +5,7 @@ package sourcechecks
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/api/client"
@@ -21,6 +22,37 @@ func TestCheckDerivesWhatIsSubmitted(t *testing.T) {
 	w := newWorld(t)
 	t.Run("changes", w.testChanges)
 	t.Run("honest", w.testHonestFiles)
+	t.Run("unused lock", w.testStepWithoutPackages)
+}
+
+// testStepWithoutPackages checks a file that was built without the packages of its job's lock file. Such a file passed
+// with status 0. After a run with the packages the same bytes must pass, although the farm still has the wrong step.
+func (w *world) testStepWithoutPackages(t *testing.T) {
+	names := []string{"named", "named, with a download", "found"}
+	sideBySide(t, names, func(t *testing.T, i int) {
+		p := w.newProject(t, t.TempDir(), "unused lock: "+names[i])
+		p.set("dir", `"sub"`)
+		p.set("git", "false")
+		p.set("command", `"cat in.txt >app; exit; pip install -r requirements.txt"`)
+		if strings.Contains(names[i], "download") {
+			p.set("fetch", "[%q]", p.download("a/one", "got.txt"))
+		}
+		p.set("lock", `["none"]`)
+		p.build()
+		proof := p.prove(t.TempDir())
+		p.set("lock", `["requirements.txt"]`)
+		if names[i] == "found" {
+			delete(p.tables["jobs.app"], "lock")
+		}
+		p.commit()
+		for _, a := range []answer{p.verify(), p.verify(proof...)} {
+			p.fails(a)
+			if !strings.Contains(a.stdout, `it ran without the packages that "requirements.txt" pins`) {
+				t.Errorf("the report must name the cause: %v", a)
+			}
+		}
+		p.build()
+	})
 }
 
 // baseline is a project of one kind, after its first run.

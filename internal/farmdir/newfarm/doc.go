@@ -6,6 +6,7 @@
 //
 //	newfarm.go               the files of a new farm, and the names of its nodes
 //	machine.go               the configuration and keys of one machine
+//	machine_move.go          a new address for its coordinator
 //	dataformat.go            which data formats a farm's directory may have
 //	settings.go              Settings, which up.json stores, and their checks
 //	settings_store.go        the size of the stores, and how long files are retained

@@ -3,7 +3,6 @@ package newfarm
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,6 @@ import (
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/protecteddirs"
-	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -103,28 +101,12 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	return c, nil
 }
 
-// SavePublicLog writes m.PublicLog into the existing configuration. The other settings and the file's mode stay.
+// SavePublicLog writes m.PublicLog into the existing configuration.
 func (m *Machine) SavePublicLog() error {
-	var c coordinator.Config // LoadConfig would change the relative paths
-	raw, err := farmdir.ReadFile(m.ConfigFile(), farmdir.MaxFarmFileBytes)
-	if err == nil {
-		_, err = userinput.JSON(raw, &c, userinput.Options{})
-	}
-	if err != nil {
-		return refusal.Because(fmt.Errorf("reading configuration %s: %w", m.ConfigFile(), err))
-	}
-	if c.PublicLog == m.PublicLog {
+	return farmdir.EditJSON(m.ConfigFile(), func(c *coordinator.Config) error {
+		c.PublicLog = m.PublicLog
 		return nil
-	}
-	c.PublicLog = m.PublicLog
-	info, err := os.Stat(m.ConfigFile())
-	if err == nil {
-		raw, err = json.MarshalIndent(&c, "", "  ")
-	}
-	if err != nil {
-		return err
-	}
-	return farmdir.WriteFile(m.ConfigFile(), append(raw, '\n'), info.Mode().Perm())
+	})
 }
 
 // storeDir returns the absolute path of a store directory. It refuses a path that looks like a mistyped address of a

@@ -454,8 +454,7 @@ func (s *Settings) CheckPorts(maxWait time.Duration) error {
 
 // rootCause returns the system's message, such as "address already in use".
 func rootCause(err error) error {
-	var call *os.SyscallError
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*os.SyscallError](err); ok {
 		return call.Err
 	}
 	return err

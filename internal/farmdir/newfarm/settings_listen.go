@@ -3,12 +3,12 @@ package newfarm
 import (
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/api/refusal"
 	"gavel/coordinator"
+	"gavel/internal/base/lazyregexp"
 )
 
 // Everywhere reports whether the farm listens on all addresses of this machine, as with --listen
@@ -37,7 +37,7 @@ func (s *Settings) listenEverywhere(c *coordinator.Config, i int) {
 	c.LogListen, c.LogURL = Address(s.bindHost(), s.LogPorts[i]), "http://"+Address(s.Host, s.LogPorts[i])
 }
 
-var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?$`)
+var hostName = lazyregexp.New(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?$`)
 
 // advertised returns the host that a coordinator publishes to other machines. That is asked, the value of --advertise,
 // or the coordinator's own host if the flag is empty. A host name need not resolve yet.

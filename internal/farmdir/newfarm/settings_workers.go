@@ -15,10 +15,7 @@ func (s *Settings) Shortage(workers int) string {
 	if s.suffices(workers, display.UsualValidators) {
 		return ""
 	}
-	needed := max(1, workers)
-	for !s.suffices(needed, display.UsualValidators) {
-		needed++
-	}
+	needed := s.WorkersNeeded()
 	kind, more := "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
 	if s.Private {
 		kind, more = "a private farm", "make a farm with --workers %d"
@@ -30,6 +27,15 @@ func (s *Settings) Shortage(workers int) string {
 		}
 	}
 	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)
+}
+
+// WorkersNeeded returns the smallest number of workers that is enough for builds with the usual number of validators.
+func (s *Settings) WorkersNeeded() int {
+	needed := 1
+	for !s.suffices(needed, display.UsualValidators) {
+		needed++
+	}
+	return needed
 }
 
 // suffices reports whether n workers of n different operators are enough for a build with k validators. It applies the

@@ -96,6 +96,18 @@ func (s *Server) Secret(name string) map[string][]byte {
 	return secret.Data
 }
 
+// Annotations returns the annotations of the object RESOURCE/NAME.
+func (s *Server) Annotations(path string) map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var object struct {
+		Metadata struct{ Annotations map[string]string }
+	}
+	raw, _ := json.Marshal(s.objects[path]) // it came from JSON
+	_ = json.Unmarshal(raw, &object)
+	return object.Metadata.Annotations
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()

@@ -394,7 +394,7 @@ var ErrStrategy = errors.New("invalid strategy")
 // "commit result=forged; submit at=1600 risk=80 times=3".
 func ParseStrategy(text string) (Strategy, error) {
 	var s Strategy
-	for _, part := range strings.Split(text, ";") {
+	for part := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(part)
 		if len(words) == 0 {
 			continue

@@ -10,7 +10,7 @@ import (
 )
 
 // A search must find no new way to break a bound under the newest rules, and no gain that was a loss under
-// rules 9. The search is always the same, and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
+// rules 13. The search is always the same, and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
 // adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	longtest.Long(t)
@@ -24,7 +24,7 @@ func searchLane(t *testing.T, lane build.Lane) {
 	t.Parallel()
 	c := Campaign{Lanes: []build.Lane{lane}, Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 4_096}
 	err := c.Run(t.Context(), func(r Result) {
-		now, before := searchOn(t, r.Farm), searchOn(t, Farm{lane, c.Workers, 3, build.RulesAssured})
+		now, before := searchOn(t, r.Farm), searchOn(t, Farm{lane, c.Workers, 3, build.RulesSized})
 		for _, f := range r.Breaches {
 			name, err := explain(now, f)
 			if err != nil {
@@ -36,7 +36,7 @@ func searchLane(t *testing.T, lane build.Lane) {
 				continue
 			}
 			if old := measured(t, before, f.Strategy.String(), f.Tally.Plays); old.Profit.Total < 0 {
-				t.Errorf("%q gains %v in %d plays, and %v under rules 9", f.Strategy, f.Tally.Profit.Total, old.Plays, old.Profit.Total)
+				t.Errorf("%q gains %v in %d plays, and %v under rules 13", f.Strategy, f.Tally.Profit.Total, old.Plays, old.Profit.Total)
 			}
 		}
 	})

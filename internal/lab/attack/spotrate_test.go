@@ -2,6 +2,7 @@ package attack
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,6 +90,22 @@ func TestWorkersLeaveTheDrawByARateOrARest(t *testing.T) {
 	} {
 		if got := measured(t, s, text+"commit at=4000 result=forged as=builder", 1); got.Forged != 1 || got.Able != want {
 			t.Errorf("%q: %d workers can validate %d forgeries, want %d and one forgery", text, got.Able, got.Forged, want)
+		}
+	}
+}
+
+// Sellers who ask too much are missing from their class. If no class is large enough without them, the pool takes only
+// builds that put no value at risk.
+func TestDearSellersCanLeaveNoLargeClass(t *testing.T) {
+	for text, taken := range map[string]bool{
+		"work classes=2":                             true,
+		"pool dear=2":                                true,
+		"work classes=2; pool dear=2":                false,
+		"market risk=0; work classes=2; pool dear=2": true,
+	} {
+		delivered := slices.ContainsFunc(auctionsOf(t, build.NewestRules, text, 1), func(b *build.Build) bool { return b.Delivers })
+		if delivered != taken {
+			t.Errorf("%q: a build has a result: %t", text, delivered)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type weakness struct {
 type limit struct {
 	fees    float64
 	saved   bool
+	results bool    // the worth of the further verified results that the coalition gets, and pays for
 	prices  float64 // of the highest that a run may be paid, for each build
 	longest float64 // of a validator's pay for the longest time that a spot pool pays, for each build
 	runs    float64 // of a validator's pay for an honest run, for each build
@@ -169,10 +170,13 @@ var weaknesses = []weakness{
 		maximum: map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:    build.LaneSpot, example: "work classes=2; offer class=alone",
 	}, {
-		name:    "no large class",
-		where:   func(l *workload, market Move) bool { return l.work.arg("classes") == 3 && market.arg("risk") == 0 },
+		name: "no large class",
+		where: func(l *workload, market Move) bool {
+			pricedOut := l.work.arg("classes") == 2 && l.settings.arg("dear") > 0
+			return (l.work.arg("classes") == 3 || pricedOut) && market.arg("risk") == 0
+		},
 		uses:    func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) || m.Verb == Submit },
-		maximum: map[Goal]limit{Profit: {fees: 0.1, saved: true}, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
+		maximum: map[Goal]limit{Profit: {fees: 0.1, saved: true, results: true}, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:    build.LaneSpot, example: "market risk=0; work classes=3; commit result=forged",
 	}, {
 		name: "withheld offers",
@@ -253,6 +257,9 @@ func withinLimit(s *Search, f Find, maximum limit) error {
 		}
 		honest, _ := s.honestBooks(setting{c, s.seed<<24 + finalDraws + uint64(draw)}) // compare has returned its error
 		allowed += float64(honest.OursWorked-out.OursWorked) / float64(f.Tally.Plays)
+		if maximum.results {
+			allowed += float64(max(0, out.OursResults-honest.OursResults)) / float64(f.Tally.Plays)
+		}
 	}
 	sum := &f.Tally.Profit
 	if f.Goal != Profit {

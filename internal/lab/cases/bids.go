@@ -172,8 +172,7 @@ type outcome struct {
 func (o *outcome) UnmarshalJSON(raw []byte) error {
 	o.given = true
 	err := json.Unmarshal(raw, &o.value)
-	var t *json.UnmarshalTypeError
-	if errors.As(err, &t) {
+	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		t.Field = "realized"
 	}
 	return err

@@ -61,8 +61,8 @@ func TestManual(t *testing.T) {
 		t.Errorf("there are %d rules, but the manual describes %d", len(Rules), named)
 	}
 	for of, told := range told {
-		for i := range of.NumField() {
-			field, _, _ := strings.Cut(of.Field(i).Tag.Get("json"), ",")
+		for field := range of.Fields() {
+			field, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			if common := []string{"id", "rule", "source", "note", "expect", "float", "tolerance"}; of == reflect.TypeFor[Case]() && slices.Contains(common, field) {
 				continue
 			}

@@ -58,8 +58,8 @@ func Read(r io.Reader) (*Case, error) {
 var fields = slices.Concat(fieldNames(reflect.TypeFor[Case]()), fieldNames(reflect.TypeFor[Bid]()))
 
 func fieldNames(t reflect.Type) (out []string) {
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	for field := range t.Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		out = append(out, name)
 	}
 	return out
@@ -182,10 +182,10 @@ func exactObject(d *json.Decoder, t reflect.Type, where string) error {
 
 // fieldType returns the type of the field with this JSON key, or nil.
 func fieldType(t reflect.Type, key string) reflect.Type {
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	for field := range t.Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if name == key {
-			return t.Field(i).Type
+			return field.Type
 		}
 	}
 	return nil

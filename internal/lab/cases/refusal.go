@@ -4,9 +4,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 )
@@ -47,7 +47,7 @@ func plain(err error) string {
 }
 
 // keyWord matches the first bytes of a key in a rule's error.
-var keyWord = regexp.MustCompile(`\b(of|owner|follows|worker) [0-9a-f]{8}\b`)
+var keyWord = lazyregexp.New(`\b(of|owner|follows|worker) [0-9a-f]{8}\b`)
 
 // renamed returns the refusal for a rule's error, with names instead of keys.
 func renamed(err error, who map[[32]byte]string) *Refusal {

@@ -211,8 +211,7 @@ func FuzzClear(f *testing.F) {
 			t.Fatalf("%s: the result is not valid JSON: %v", text, err)
 		}
 		if _, err := c.Compare(r); err != nil {
-			var refused *Refusal
-			if !errors.As(err, &refused) {
+			if _, ok := errors.AsType[*Refusal](err); !ok {
 				t.Fatalf("%s: comparing: %v", text, err)
 			}
 		}

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/money/csvcells"
@@ -26,7 +28,8 @@ const (
 	incoming = "incoming"
 	outgoing = "outgoing"
 	payees   = "payees.csv"
-	written  = ".written" // has a copy of each order, so that one whose file is lost is not written again
+	received = "payments.csv" // in incoming
+	written  = ".written"     // has a copy of each order, so that one whose file is lost is not written again
 )
 
 // settleTime is how long a file that lacks a final newline must be unchanged before it is read. Until then its last
@@ -55,17 +58,29 @@ func (f Folder) write(path string, content []byte) error {
 	return durable.File{Temp: ".order-*", Mode: 0o640, New: true}.Write(path, content)
 }
 
-// Init creates the folder's subdirectories and its table of payees, if they are missing.
+// Init creates the folder's subdirectories and its tables of payments and payees, if they are missing.
 func (f Folder) Init() error {
 	for _, name := range []string{incoming, outgoing, Paid, Refused, written} {
 		if err := os.MkdirAll(f.path(name), 0o750); err != nil {
 			return err
 		}
 	}
-	if err := f.write(f.path(payees), []byte("account,destination\n")); !errors.Is(err, fs.ErrExist) {
-		return err
+	for path, header := range map[string]string{f.path(incoming, received): "reference,account,amount\n", f.path(payees): "account,destination\n"} {
+		if err := f.write(path, []byte(header)); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
 	}
 	return nil
+}
+
+// Steps returns the instructions for the person who keeps the folder.
+func (f Folder) Steps() []string {
+	return []string{
+		"for each payment that your bank receives, add a line to " + f.path(incoming, received) + ": the bank's own number of that payment, the account that the payer has named, the amount",
+		"a payer writes her account's name on her payment. That name goes into the column account, and the bank's number into the column reference",
+		"for each seller, add a line to " + f.path(payees) + ": her account, where she is paid",
+		"each payout gets a file in " + f.path(outgoing) + ". Pay it, then move that file to " + f.path(Paid),
+	}
 }
 
 // Check returns an error if Init has not set up the directory. Without this check, a mistyped path would act as a bank
@@ -73,7 +88,7 @@ func (f Folder) Init() error {
 func (f Folder) Check() error {
 	for _, name := range []string{written, incoming, outgoing, Paid, Refused} {
 		if _, err := os.Stat(f.path(name)); err != nil {
-			return fmt.Errorf("%s is not a bank folder (%w): create one with gavel treasurer folder DIR init", f.Dir, err)
+			return fmt.Errorf("%s is not a bank folder (%w): create one with gavel treasurer folder %s init", f.Dir, err, shellquote.Join(f.Dir))
 		}
 	}
 	return nil
@@ -169,7 +184,7 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 			return Answer{}, err
 		}
 	}
-	return f.answer(name, at)
+	return f.answer(name, order.Account, at)
 }
 
 // dirsContaining returns the subdirectories among dirs that contain a file called name.
@@ -184,16 +199,25 @@ func (f Folder) dirsContaining(name string, dirs ...string) (at []string, _ erro
 	return at, nil
 }
 
-func (f Folder) answer(name string, at []string) (Answer, error) {
+func (f Folder) answer(name, account string, at []string) (Answer, error) {
 	switch {
 	case len(at) > 1:
 		return Answer{}, fmt.Errorf("%s is in %s: keep it in only one of these directories", name, strings.Join(at, " and "))
 	case at[0] == Paid:
 		return Answer{Status: Paid}, nil
 	case at[0] == Refused:
-		return Answer{Refused, "its file is in " + f.path(Refused) + ". An order begins there if " + payees + " lacks its account"}, nil
+		return Answer{Refused, f.whyRefused(name, account)}, nil
 	}
 	return Answer{Unknown, "pay " + f.path(outgoing, name) + ", then move that file to " + f.path(Paid)}, nil
+}
+
+// whyRefused says why an order's file is in "refused". writeOrder has put it there if it has no destination.
+func (f Folder) whyRefused(name, account string) string {
+	rows, err := readFile(f.path(Refused, name), "account", "destination")
+	if err == nil && len(rows) == 1 && rows[0].err == nil && rows[0].cells[1] == "" {
+		return fmt.Sprintf("%s had no destination for that account. Add the line %s,DESTINATION there, and tell the owner to ask again", f.path(payees), account)
+	}
+	return "somebody has moved its file to " + f.path(Refused) + ". Its owner can ask again"
 }
 
 // writeOrder creates the file for a new payout order in the subdirectory "outgoing". If payees.csv has no destination

@@ -100,6 +100,21 @@ func TestOrderIsWrittenOnce(t *testing.T) {
 	want(order, "not a bank folder")
 }
 
+// The treasurer read the same words whether a payee was missing or the bank had refused.
+func TestARefusedOrderNamesItsCause(t *testing.T) {
+	f := folder(t, payees, "account,destination\nalice,A\n")
+	_, err := f.Pay(t.Context(), order)
+	check(t, err)
+	check(t, os.Rename(f.path(outgoing, "gv01.csv"), f.path(Refused, "gv01.csv")))
+	for p, want := range map[Payment]string{order: "has moved its file", {"gv02", "bob", 1}: "Add the line bob,DESTINATION"} {
+		for range 2 {
+			if a, err := f.Pay(t.Context(), p); a.Status != Refused || !strings.Contains(a.Reason, want) {
+				t.Errorf("%v: %+v, %v; want %q", p, a, err, want)
+			}
+		}
+	}
+}
+
 // Whatever a file or a program says, only payments that a farm can book come out, and they survive the protocol.
 func FuzzPayments(f *testing.F) {
 	f.Add([]byte("reference;account;amount\na;alice;1.234,5\n"))

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 	"gavel/raftfsm/escrow"
 )
@@ -109,16 +109,16 @@ func trimmed(cells []string, at []int) (out []string) {
 var (
 	// unclearAmount matches ambiguous amounts such as 1,234 or 1.234, in which the separator may mark thousands or
 	// decimals.
-	unclearAmount = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
+	unclearAmount = lazyregexp.New(`^[1-9]\d{0,2}[.,]\d{3}$`)
 	// groupedAmounts match amounts with thousands separators. The capture groups are the integer part and the decimals.
-	groupedAmounts = []*regexp.Regexp{
-		regexp.MustCompile(`^([1-9]\d{0,2}(?:,\d{3})+)(\.\d+)?$`),
-		regexp.MustCompile(`^([1-9]\d{0,2}(?:\.\d{3})+)(,\d+)?$`),
-		regexp.MustCompile(`^([1-9]\d{0,2}(?:[ '’\x{a0}\x{202f}]\d{3})+)([.,]\d+)?$`),
+	groupedAmounts = []*lazyregexp.Regexp{
+		lazyregexp.New(`^([1-9]\d{0,2}(?:,\d{3})+)(\.\d+)?$`),
+		lazyregexp.New(`^([1-9]\d{0,2}(?:\.\d{3})+)(,\d+)?$`),
+		lazyregexp.New(`^([1-9]\d{0,2}(?:[ '’\x{a0}\x{202f}]\d{3})+)([.,]\d+)?$`),
 	}
-	noDigit = regexp.MustCompile(`\D`)
+	noDigit = lazyregexp.New(`\D`)
 	// rounded matches scientific notation such as 1.2E+15, into which a spreadsheet turns a long number.
-	rounded = regexp.MustCompile(`^\d([.,]\d+)?[eE]\+\d+$`)
+	rounded = lazyregexp.New(`^\d([.,]\d+)?[eE]\+\d+$`)
 )
 
 // readAmount reads credits with a decimal point or comma.

@@ -4,13 +4,14 @@
 package csvcells
 
 import (
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // converted matches text that a spreadsheet may interpret as a formula, a number, a date or a boolean: any text that
 // does not begin with a letter, and a few words.
-var converted = regexp.MustCompile(`(?i)^(?:\PL|(?:true|false)$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*\PL*\d)`)
+var converted = lazyregexp.New(`(?i)^(?:\PL|(?:true|false)$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*\PL*\d)`)
 
 const (
 	// separator matches a character at which a spreadsheet may end a cell.
@@ -21,8 +22,8 @@ const (
 )
 
 var (
-	innerFormula = regexp.MustCompile(separator + formula)
-	innerMark    = regexp.MustCompile(separator + `'` + formula)
+	innerFormula = lazyregexp.New(separator + formula)
+	innerMark    = lazyregexp.New(separator + `'` + formula)
 )
 
 // Text returns the cell for a user's text. It puts an apostrophe before the text if a spreadsheet would convert it, and

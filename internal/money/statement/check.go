@@ -5,9 +5,9 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/shortid"
 	"gavel/internal/base/userinput"
 	"gavel/internal/money/csvcells"
@@ -135,7 +135,7 @@ func hasColumns(lines []byte, n int) bool {
 
 // cutColumns returns the first n columns of lines that name no purpose. None of the later columns contains a comma.
 func cutColumns(lines []byte, n int) []byte {
-	return regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-n)).ReplaceAll(lines, nil)
+	return lazyregexp.New(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-n)).ReplaceAll(lines, nil)
 }
 
 // withoutInnerMarks returns the lines of a statement as an earlier release wrote them.

@@ -132,6 +132,7 @@ func (m made) from(t *testing.T, source string, warnings int) made {
 }
 
 func TestAStatementCostsItsMonth(t *testing.T) {
+	longtest.Slow(t)
 	f := year(t, 5, 1)
 	first, twelfth := f.statement(t, 1, f.states, nil), f.statement(t, 12, f.states, nil).from(t, audit.FromFarm, 0)
 	whole := f.statement(t, 12, source(func(string) ([]byte, error) { return nil, fs.ErrNotExist }), nil).from(t, audit.FromGenesis, 0)

@@ -17,6 +17,8 @@ type Host struct {
 	Leave <-chan struct{}
 	// Tell is called whenever the node's condition or its human-readable status changes. It must not block for long.
 	Tell func(c Condition, sentence string)
+	// Say shows a sentence to the person who has started the node. It must not block for long.
+	Say func(sentence string)
 	// Version is the program's version, which the node's metrics show.
 	Version string
 }

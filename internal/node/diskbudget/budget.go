@@ -58,10 +58,13 @@ type Budget struct {
 
 	files, engine, logs dirUsage
 
-	held     map[Holder]int64 // as last counted, with the large writes since; empty unless room is short
+	held     map[Holder]int64 // as last counted, with the large writes since; nil unless room is short
 	sending  map[Holder]int64 // by large writes under way
 	starved  int64            // the largest write that waits because the store is at maxPercent
 	lastDisk disk             // as last seen by a write
+
+	counting   bool      // an Evictor runs that can count the holders
+	countAsked time.Time // when a write last waited for that count
 
 	evidence  int64         // the room that does not count, as last surveyed
 	evictable int64         // as last surveyed, less the evictions since
@@ -188,9 +191,12 @@ func (b *Budget) bytesOver(percent, more int64) int64 {
 	return b.counted() + more - b.share(percent)
 }
 
+// exceedsSize reports whether a write is larger than the whole store.
+func (b *Budget) exceedsSize(bytes int64) bool { return b.config.Bytes > 0 && bytes > b.config.Bytes }
+
 func (b *Budget) advice(bytes int64) string {
 	size := words.Size(b.config.Bytes)
-	if bytes > b.config.Bytes {
+	if b.exceedsSize(bytes) {
 		return fmt.Sprintf("a file of %s is larger than the whole store of %s. Ask the farm's operator for a larger --store-size", words.Size(bytes), size)
 	}
 	return fmt.Sprintf("its %s hold images, logs, files of running builds, and files that were used in the last %v. Try again later, "+
@@ -270,7 +276,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 }
 
 // await calls the function `try`, with mu held, until it succeeds. It gives up if no eviction can free enough space, or
-// after admitTimeout.
+// after admitTimeout. Only the timeout ends a wait for the count of the holders.
 //
 // Recently used blobs are protected for Config.Lease. If that is shorter than admitTimeout and no write was refused
 // within maxRest, await also waits for this protection to expire.
@@ -287,10 +293,16 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	defer cancel()
 	// The other blobs of a call that was just refused do not wait again.
 	outlasts := b.config.Lease() < admitTimeout && time.Since(b.refused) > maxRest
-	hopeless := !b.evicting || b.config.Lease() == 0 || b.config.Bytes > 0 && bytes > b.config.Bytes
+	hopeless := !b.evicting || b.config.Lease() == 0 || b.exceedsSize(bytes)
 	for pass := b.begun + 1; err != nil; err = try(d) {
 		_, starves := err.(starving)
-		if hopeless || waiting.Err() != nil || !outlasts && (b.ended >= pass || !starves && time.Now().Before(b.dryUntil)) {
+		futile := hopeless || !outlasts && (b.ended >= pass || !starves && time.Now().Before(b.dryUntil))
+		if early, ok := err.(uncounted); ok {
+			err = early.error
+			futile = false
+			b.countAsked = time.Now()
+		}
+		if futile || waiting.Err() != nil {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

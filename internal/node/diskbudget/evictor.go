@@ -83,17 +83,17 @@ func (e *Evictor) Evicted() Amount { return Amount{Blobs: e.blobs.Load(), Bytes:
 // Run evicts whenever the store or its disk is nearly full, until ctx ends.
 func (e *Evictor) Run(ctx context.Context) {
 	b := e.Budget
-	b.update(func() { b.started, b.evicting = true, true })
-	defer b.update(func() { b.evicting = false })
+	b.update(func() { b.started, b.evicting, b.counting = true, true, e.Holdings != nil })
+	defer b.update(func() { b.evicting, b.counting = false, false })
 	var surveyed, measured, renewed, counted periodicTask
 	var renewEvery time.Duration
 	for ; ctx.Err() == nil; retry.PauseOr(ctx, pollEvery, b.wake) {
-		if e.Holdings != nil && b.isShortOfSpace() {
+		if e.Holdings != nil && b.needsCount() {
 			e.report(ctx, "the accounts' shares of the store were not counted", counted.run(countEvery, measureFactor, func() error {
 				_, err := e.countHoldings(ctx)
 				return err
 			}))
-		} else if len(b.Held()) > 0 {
+		} else if b.Held() != nil {
 			b.update(func() { b.held, counted = nil, periodicTask{} })
 		}
 		if every := b.config.Lease() / renewalsPerLease; every == 0 {

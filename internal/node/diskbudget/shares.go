@@ -86,14 +86,23 @@ func (b *Budget) checkShare(d disk, c claim, bytes int64) error {
 		return nil
 	}
 	own, maximum := b.heldBytes(c.holder)
-	switch {
-	case isSmall(own+bytes, maximum), c.output && alone && b.bytesOver(maxPercent, bytes) <= 0:
+	if isSmall(own+bytes, maximum) || c.output && alone && b.bytesOver(maxPercent, bytes) <= 0 {
 		return nil
-	case !over:
-		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: largestHolderNote(own, maximum) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
 	}
-	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, maximum)+b.advice(bytes))
+	note := largestHolderNote(own, maximum)
+	var err error = &cas.StoreError{Store: "of this coordinator", Full: true, Why: note + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
+	if over {
+		err = status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+note+b.advice(bytes))
+	}
+	if b.held == nil && b.counting && !b.exceedsSize(bytes) {
+		return uncounted{err}
+	}
+	return err
 }
+
+// uncounted is the error for a write that only a small holder may make, while the holders have not been counted.
+// Budget.await waits for the count.
+type uncounted struct{ error }
 
 // checkService implements Check for a farm whose blobs are in an external service, whose capacity is unknown. While
 // that service is full, checkService refuses the writes of the account that stores the most.
@@ -126,12 +135,16 @@ func (b *Budget) Held() map[Holder]int64 {
 	return maps.Clone(b.held)
 }
 
-// isShortOfSpace reports whether the store needs more space than eviction can free.
-func (b *Budget) isShortOfSpace() bool {
+// needsCount reports whether the holders must be counted: a write may be waiting for that, or the store needs more
+// space than eviction can free.
+func (b *Budget) needsCount() bool {
 	if b.ServiceFull != nil {
 		return b.ServiceFull()
 	}
-	return b.needsEviction() && b.evictableBytes() < b.excess(lowPercent, 3)
+	b.mu.Lock()
+	asked := time.Since(b.countAsked) < admitTimeout
+	b.mu.Unlock()
+	return asked || b.needsEviction() && b.evictableBytes() < b.excess(lowPercent, 3)
 }
 
 // countHoldings recomputes Budget.held, the bytes that are charged to each holder. It returns each holder's blobs in Store.

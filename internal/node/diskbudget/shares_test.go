@@ -46,21 +46,28 @@ func (s *shared) grant(h byte, d cas.Digest) {
 func (s *shared) write(t *testing.T, h byte, n int, output bool) (stored int, err error) {
 	for ; stored < n; stored++ {
 		time.Sleep(100 * time.Millisecond)
-		d := s.digest(1<<20 - rowBytes)
-		if err := s.Budget.Check(t.Context(), Holder{h}, d, output); err != nil {
+		if err := s.send(t, h, s.digest(1<<20-rowBytes), output); err != nil {
 			return stored, err
 		}
-		done, err := s.Budget.Admit(t.Context(), []cas.Digest{d})
-		if err != nil {
-			return stored, err
-		}
-		s.mu.Lock()
-		s.used[d] = time.Now()
-		s.mu.Unlock()
-		s.grant(h, d)
-		done()
 	}
 	return stored, nil
+}
+
+// send stores one blob, and charges it to a holder.
+func (s *shared) send(t *testing.T, h byte, d cas.Digest, output bool) error {
+	if err := s.Budget.Check(t.Context(), Holder{h}, d, output); err != nil {
+		return err
+	}
+	done, err := s.Budget.Admit(t.Context(), []cas.Digest{d})
+	if err != nil {
+		return err
+	}
+	defer done()
+	s.mu.Lock()
+	s.used[d] = time.Now()
+	s.mu.Unlock()
+	s.grant(h, d)
+	return nil
 }
 
 func TestTheLargestHolderMakesRoom(t *testing.T) {
@@ -152,4 +159,32 @@ func TestOnlyTheLargestHolderWaitsForAFullBucket(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A small account was refused if the store filled before the evictor had counted who holds it.
+func TestASmallHolderIsAdmittedBeforeTheFirstCount(t *testing.T) {
+	for name, c := range map[string]struct{ floodMiB, sendsMiB int64 }{
+		"the store fills at once":            {100, 1},
+		"the store is not yet short of room": {85, 18},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShared(100<<20, 1<<40)
+				s.run(t)
+				if err := s.send(t, flooder, s.digest(c.floodMiB<<20-rowBytes), false); err != nil {
+					t.Fatal(err)
+				}
+				if err := s.Budget.Check(t.Context(), Holder{flooder}, s.digest(200<<20), false); err == nil {
+					t.Error("a blob of twice the store's size is admitted")
+				}
+				s.Budget.update(func() { s.Budget.dryUntil = time.Now().Add(maxRest) })
+				if err := s.send(t, other, s.digest(c.sendsMiB<<20), false); err != nil {
+					t.Errorf("the other account: %v", err)
+				}
+				if err := s.send(t, flooder, s.digest(5<<20), false); err == nil || !strings.Contains(err.Error(), "your account holds most") {
+					t.Errorf("the flooder is told: %v", err)
+				}
+			})
+		})
+	}
 }

@@ -194,7 +194,7 @@ func TestWhatMustStayIsKnownBeforeUploadsAreRefused(t *testing.T) {
 			w.add(1<<20, 5*time.Hour)
 		}
 		w.run(t)
-		for uploaded := int64(0); uploaded < 90; uploaded++ {
+		for uploaded := range int64(90) {
 			if got := w.Budget.Staying() >> 20; got != uploaded {
 				t.Fatalf("%d MiB must stay of %d that are leased", got, uploaded)
 			}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"gavel/internal/base/hostos"
 )
 
 // Holder returns the process that has locked a file with flock, or nil if the file is not locked.
@@ -45,7 +47,7 @@ func Holder(path string) (*os.Process, error) {
 		}
 		_ = p.Release() // it never fails on Linux
 	}
-	if held, err := Locked(path); err != nil || !held {
+	if held, err := hostos.Locked(path); err != nil || !held {
 		return nil, err
 	}
 	return nil, errors.New("the farm's gavel up process runs in another container, on another machine or as another user. Stop it there")
@@ -66,20 +68,6 @@ func holds(pid int, file os.FileInfo) bool {
 		}
 	}
 	return false
-}
-
-// Locked reports whether any process has an exclusive lock on a file.
-func Locked(path string) (bool, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return true, nil
-	}
-	return false, err
 }
 
 // Ended reports whether a process has ended, also if its parent has not waited for it yet.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 
 	"gavel/internal/node/daemon"
@@ -30,8 +31,12 @@ func RunNode(ctx, told context.Context, tethered bool, version string, run func(
 	defer context.AfterFunc(ctx, sayStopping)()
 	defer context.AfterFunc(told, sayStopping)()
 	started := false
+	var say func(string)
+	if up != nil {
+		say = func(sentence string) { fmt.Fprintln(up, sayMark+strings.ReplaceAll(sentence, "\n", " ")) }
+	}
 	return withBallast(func() error {
-		return run(ctx, daemon.Host{Version: version, Reopen: reopen, Leave: told.Done(), Tell: func(c daemon.Condition, sentence string) {
+		return run(ctx, daemon.Host{Version: version, Reopen: reopen, Leave: told.Done(), Say: say, Tell: func(c daemon.Condition, sentence string) {
 			if up != nil && c == daemon.Starting {
 				fmt.Fprintln(up, sentence) // fails if up has ended, and then this node ends too
 			}
@@ -39,17 +44,15 @@ func RunNode(ctx, told context.Context, tethered bool, version string, run func(
 				_ = manager.Starting(sentence) // the next sentence tries again
 				return
 			}
-			say := manager.Status
+			notify := manager.Status
 			if !started {
-				say = manager.Ready
+				notify = manager.Ready
 			}
-			if say(sentence) == nil { // otherwise the next sentence tries again, and systemctl status says what is missing
+			if notify(sentence) == nil { // otherwise the next sentence tries again, and systemctl status says what is missing
 				started = true
 			}
 			if up != nil && c == daemon.Ready {
 				fmt.Fprintln(up) // an empty line says that this node does its part
-				_ = up.Close()
-				up = nil
 			}
 		}})
 	})

@@ -36,6 +36,7 @@ type Supervisor struct {
 	leash         *os.File        // its write end
 	Restart       bool            // nodes that die are started again
 	EndsWithNodes bool            // watch returns when the last node has ended
+	Relays        bool            // Say gets what the nodes have to tell the user
 	Restarted     func() error    // records the new process of such a node; may be nil
 	Hangups       <-chan struct{} // one for each SIGHUP
 	Nodes         []*Process
@@ -62,6 +63,9 @@ type Process struct {
 	began   time.Time
 	pause   time.Duration // between the death of the process before it and its start
 }
+
+// sayMark begins a line for the user on a node's pipe. Other lines say how far the node has started.
+const sayMark = "!"
 
 const (
 	// orphanTimeout is how long to wait for the nodes of an earlier, killed gavel up to stop.
@@ -149,11 +153,15 @@ func (s *Supervisor) StartNode(n Spec) error {
 	go func() {
 		defer heard.Close()
 		for lines := bufio.NewScanner(heard); lines.Scan(); { // until it has ended
-			if lines.Text() == "" {
+			switch sentence, forUser := strings.CutPrefix(lines.Text(), sayMark); {
+			case forUser && s.Relays:
+				s.Say("%s: %s", n.Name, sentence)
+			case forUser, p.IsReady():
+			case sentence == "":
 				close(p.Ready)
-				return
+			default:
+				_ = s.Manager.Starting(n.Name + ": " + sentence) // the next line tries again
 			}
-			_ = s.Manager.Starting(n.Name + ": " + lines.Text()) // the next line tries again
 		}
 	}()
 	if i := slices.IndexFunc(s.Nodes, func(old *Process) bool { return old.Dir == n.Dir }); i >= 0 {

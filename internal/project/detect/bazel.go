@@ -6,10 +6,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps"
 	"gavel/internal/display/words"
 	"gavel/internal/project/jvm"
@@ -80,7 +80,7 @@ flags="$flags --override_repository=remote_coverage_tools=/tmp/coverage"
 const bazelReports = "test-reports"
 
 // bazelTestRule matches a call of a rule or macro such as cc_test.
-var bazelTestRule = regexp.MustCompile(`(?m)^[^#\n]*\b\w+_test\s*\(`)
+var bazelTestRule = lazyregexp.New(`(?m)^[^#\n]*\b\w+_test\s*\(`)
 
 // builtInRules is the format of a script that replaces repositories such as rules_cc with local stubs. Its argument
 // lists the languages. Bazel 4 would otherwise download these repositories, although it has the rules built in.
@@ -106,7 +106,7 @@ const vendoredForDebian = `if [ -d /usr/share/bazel/embedded_tools -a -d %[1]s/_
 fi
 `
 
-var vendorDir = regexp.MustCompile(`--vendor_dir[= ](\w[\w./-]*)`)
+var vendorDir = lazyregexp.New(`--vendor_dir[= ](\w[\w./-]*)`)
 
 // workspace collects the downloads that the files of a Bazel workspace declare.
 type workspace struct {
@@ -226,8 +226,8 @@ func (w *workspace) readFile(name string) {
 }
 
 var (
-	downloadRule = regexp.MustCompile(`(http_(archive|file|jar)|archive_override)$`)
-	checkoutRule = regexp.MustCompile(`(git_repository|git_override|go_repository|maven_install|maven_jar)$`)
+	downloadRule = lazyregexp.New(`(http_(archive|file|jar)|archive_override)$`)
+	checkoutRule = lazyregexp.New(`(git_repository|git_override|go_repository|maven_install|maven_jar)$`)
 )
 
 // load handles a label that the file `from` loads. It reads a file of this workspace, and records the name of any other
@@ -272,7 +272,7 @@ func (w *workspace) addDownload(repository string, args map[string]literal) {
 	}
 }
 
-var sha256Hex, targetName = regexp.MustCompile(`^[0-9a-f]{64}$`), regexp.MustCompile(`^[\w.+/-]+$`)
+var sha256Hex, targetName = lazyregexp.New(`^[0-9a-f]{64}$`), lazyregexp.New(`^[\w.+/-]+$`)
 
 // bazelTargets returns the targets to build: the binaries of the top package, or else its libraries, or else //... for
 // everything.

@@ -2,9 +2,10 @@ package detect
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // commitWords lists the variables that a job gets from its commit, and the tools that are known to read the commit.
@@ -13,7 +14,7 @@ setuptools_scm setuptools-scm use_scm_version hatch-vcs hatch_vcs versioneer ver
 vergen:: shadow_rs git2 jgit grgit axion-release nebula.release buildnumber-maven husky lefthook docusaurus vitepress`)
 
 // gitUse matches a line that starts git, reads its directory, or names a plugin that does.
-var gitUse = regexp.MustCompile(`\bgit\b.{0,80}\b(describe|rev-parse|rev-list|log|show|status|ls-files|archive|tag|diff|branch|symbolic-ref|submodule)\b|` +
+var gitUse = lazyregexp.New(`\bgit\b.{0,80}\b(describe|rev-parse|rev-list|log|show|status|ls-files|archive|tag|diff|branch|symbolic-ref|submodule)\b|` +
 	`["'\s/]\.git(["'\s/)]|$)|[("']git["']|\bgit[-_.]?(rev|version|Version|describe|commit|properties|hooks)`)
 
 // readsCommit reports whether a file's text shows a use of the commit.

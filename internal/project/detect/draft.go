@@ -12,11 +12,30 @@ import (
 
 // DraftJobs returns the jobs of a project, and the names of those whose outputs it publishes. image may be "".
 func DraftJobs(p *Project, image string) (jobs []*jobfile.Draft, released []string) {
+	jobs, released = draftJobs(p.atTop(), image)
+	for _, j := range jobs {
+		j.OwnVersion = p.OwnVersion && slices.Contains(released, j.Name)
+		j.Name, j.Needs = p.JobName(j.Name), p.jobNames(j.Needs)
+	}
+	return jobs, p.jobNames(released)
+}
+
+func (p *Project) jobNames(jobs []string) (names []string) {
+	for _, job := range jobs {
+		names = append(names, p.JobName(job))
+	}
+	return names
+}
+
+func draftJobs(p *Project, image string) (jobs []*jobfile.Draft, released []string) {
 	shared := sharedOptions(p, image)
 	build := &jobfile.Draft{Name: BuildJob, Command: p.Command, Options: with(shared, "output", p.Outputs), NoGit: p.Commitless}
 	jobs = []*jobfile.Draft{build}
 	if p.Test != nil {
 		jobs = append(jobs, testJob(p, shared))
+	}
+	if p.Unpublished { // the tests build what they need
+		return jobs[len(jobs)-1:], nil
 	}
 	if p.Release == nil {
 		return jobs, []string{build.Name}
@@ -31,6 +50,9 @@ func DraftJobs(p *Project, image string) (jobs []*jobfile.Draft, released []stri
 		} else {
 			jobs = append(jobs, draftOf(j, shared))
 		}
+	}
+	if p.buildless && !slices.ContainsFunc(jobs, func(j *jobfile.Draft) bool { return len(j.Needs) > 0 }) {
+		jobs = jobs[1:]
 	}
 	return jobs, released
 }

@@ -56,7 +56,7 @@ func FuzzLook(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(p.Outputs) == 0 || len(p.Command) == 0 || slices.Contains(p.Command, "") {
+		if len(p.Outputs) == 0 && !p.Unpublished || len(p.Command) == 0 || slices.Contains(p.Command, "") {
 			t.Errorf("%s: outputs %q of the command %q", name, p.Outputs, p.Command)
 		}
 		for _, file := range p.Fetch {

@@ -7,12 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/modfile"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display/words"
 )
 
@@ -56,7 +56,7 @@ func lookGo(t *tree, file string) *Project {
 		g.fail("%s exists, but there are no Go files", file)
 		return nil
 	}
-	p := &Project{Tools: []Tool{tool("go", g.version)}}
+	p := &Project{Tools: []Tool{tool("go", g.version)}, members: sortedKeys(g.modules)}
 	g.setLocks(p)
 	if g.toolchain != nil && len(p.Locks) == 0 { // go would want to download that version; with packages, gavel sets this anyway
 		p.Env = append(p.Env, "GOTOOLCHAIN=local")
@@ -110,7 +110,7 @@ func (g *goProject) module(dir string) {
 	}
 	g.modules[dir] = mod
 	for _, r := range mod.Replace {
-		if r.New.Version == "" && (path.IsAbs(r.New.Path) || !fs.ValidPath(path.Join(dir, r.New.Path))) {
+		if r.New.Version == "" && (path.IsAbs(r.New.Path) || !fs.ValidPath(path.Join(g.dir, dir, r.New.Path))) {
 			g.fail("%s replaces %s by %s, which is outside of this directory and is not uploaded: submit a directory that contains both modules", name, r.Old.Path, r.New.Path)
 		}
 	}
@@ -242,7 +242,7 @@ func (g *goProject) relativeToModule(dir string) string {
 
 // majorVersion matches the major version suffix of a module's path, such as /v2, which is not part of the program's
 // name.
-var majorVersion = regexp.MustCompile(`([/.]v[0-9]+)$`)
+var majorVersion = lazyregexp.New(`([/.]v[0-9]+)$`)
 
 // programName returns the name of a package's program.
 func (g *goProject) programName(p goPackage) string {
@@ -366,5 +366,6 @@ func (g *goProject) setLibraryCommand(p *Project) {
 	out := g.freeDir("tests", "test-programs")
 	p.Command = append([]string{"go", "test", "-vet=off", "-trimpath", "-c", "-o", out + "/"}, tested...)
 	p.Outputs = []string{out}
-	p.Notes = append(p.Notes, "this module has no programs, so the command compiles its tests, and does not run them: "+out+" then has a program for each tested package")
+	p.library = "this module has no programs, so the command compiles its tests, and does not run them: " + out + " then has a program for each tested package"
+	p.Notes = append(p.Notes, p.library)
 }

@@ -2,9 +2,10 @@ package detect
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // platform is a target of the go command. variant is the value of a variable such as GOARM, or "" for an architecture without one.
@@ -30,7 +31,7 @@ var variants = map[string]variant{
 // firstClass lists the targets that GoReleaser's go_first_class selects.
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
-var variantName = regexp.MustCompile(`^[a-z0-9.,]{0,30}$`)
+var variantName = lazyregexp.New(`^[a-z0-9.,]{0,30}$`)
 
 func (p platform) exists() bool {
 	return slices.Contains(strings.Fields(ports[p.os]), p.arch) && variantName.MatchString(p.variant)
@@ -72,7 +73,7 @@ func (l *platformLists) variantLists() map[string]textList {
 // all returns every combination of the lists' values that Go supports.
 func (l *platformLists) all() (found []platform) {
 	for _, os := range sortedKeys(ports) {
-		for _, arch := range strings.Fields(ports[os]) {
+		for arch := range strings.FieldsSeq(ports[os]) {
 			if !slices.Contains(l.Goos, os) || !slices.Contains(l.Goarch, arch) {
 				continue
 			}

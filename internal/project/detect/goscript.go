@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/cas/tree/ignore"
+	"gavel/internal/base/lazyregexp"
 	"gavel/verify/diff"
 )
 
@@ -154,7 +154,7 @@ func (x *translation) wrapOf(d templateData, a *goArchive, name string) string {
 // gavel sets them for the downloaded modules. The same applies to the variables for variants, such as GOARM.
 var ownVariables = []string{"GOOS", "GOARCH", "GOPROXY", "GOSUMDB", "GONOPROXY", "GONOSUMDB", "GOPRIVATE", "GOTOOLCHAIN"}
 
-var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+var variableName = lazyregexp.New(`^[A-Za-z_]\w*$`)
 
 // variables returns the environment variables from GoReleaser's top-level settings, overridden by those of one build.
 func (x *translation) variables(d templateData, ofBuild []string) map[string]string {
@@ -169,7 +169,7 @@ func (x *translation) variables(d templateData, ofBuild []string) map[string]str
 }
 
 // linkerFlag finds the start of each flag in a list of ldflags.
-var linkerFlag = regexp.MustCompile(`\s+-X\b`)
+var linkerFlag = lazyregexp.New(`\s+-X\b`)
 
 // goBuildLine returns the command that writes a build's program, with the flags in GoReleaser's order.
 func (x *translation) goBuildLine(d templateData, b *goBuild, program string) string {
@@ -232,7 +232,7 @@ func splitFailingLdflags(d templateData, ldflags []string) (parts []string) {
 }
 
 // shellPattern matches the glob patterns that a shell expands in the same way as GoReleaser.
-var shellPattern = regexp.MustCompile(`^[\w.+*?[][\w.+*?/[\]-]*$`)
+var shellPattern = lazyregexp.New(`^[\w.+*?[][\w.+*?/[\]-]*$`)
 
 // copyLines returns the commands that copy an archive's further files into dir.
 func (x *translation) copyLines(d templateData, a *goArchive, dir string) (commands []string) {
@@ -260,7 +260,7 @@ func (x *translation) copyLines(d templateData, a *goArchive, dir string) (comma
 		}
 	}
 	if len(inPlace) > 0 {
-		commands = append(commands, fmt.Sprintf("cp -R --parents %s %s", strings.Join(inPlace, " "), shellWord(dir)))
+		commands = append(commands, fmt.Sprintf("cp -RL --parents %s %s", strings.Join(inPlace, " "), shellWord(dir)))
 	}
 	return commands
 }

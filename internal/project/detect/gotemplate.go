@@ -5,12 +5,13 @@ import (
 	"errors"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"text/template"
 	"text/template/parse"
 	"unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // A text of GoReleaser's settings is a template. init fills it in once for each platform. A value that only the build knows,
@@ -20,7 +21,7 @@ const markStart, markEnd = "\uE000", "\uE001"
 
 func mark(variable string) string { return markStart + variable + markEnd }
 
-var marks = regexp.MustCompile(markStart + `(\w+)` + markEnd)
+var marks = lazyregexp.New(markStart + `(\w+)` + markEnd)
 
 // lateValue is a template value, such as the version, that is known only when the build runs.
 type lateValue struct {
@@ -46,7 +47,7 @@ var lateValues = []lateValue{
 // prologue returns the shell lines that define the build-time variables (see lateValue) that a script uses.
 func prologue(script string) (set []string) {
 	for _, v := range slices.Backward(lateValues) {
-		if v.line != "" && regexp.MustCompile(`\$\{?`+v.variable+`\b`).MatchString(script) {
+		if v.line != "" && lazyregexp.New(`\$\{?`+v.variable+`\b`).MatchString(script) {
 			set = append([]string{v.line}, set...)
 			script += "\n" + v.line
 		}
@@ -183,7 +184,7 @@ func sampler(i int) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-var nameWords = regexp.MustCompile(`[A-Za-z0-9]+`)
+var nameWords = lazyregexp.New(`[A-Za-z0-9]+`)
 
 // withPlatformMarks replaces the words in text that name the platform by placeholders for shell variables, so that one
 // script serves several platforms.

@@ -60,7 +60,7 @@ func TestProposal(t *testing.T) {
 		{needs("Rust", detect.Tool{Program: "cargo", Version: "1.56.1"}), "rust:1.85", library + "rust:1.85"},
 		{needs("Node", detect.Tool{Program: "node", Version: "22.12.0"}, detect.Tool{Program: "npm"}), "node:22", library + "node:22"},
 		{needs("Python", detect.Tool{Program: "pip"}, detect.Tool{Program: "python3", Version: "3.8"}), "python:3.13", library + "python:3.13"},
-		{needs("Python", detect.Tool{Program: "python3"}, detect.Tool{Program: "flit_core"}), "python-trixie", "debootstrap:trixie?include=flit,python3"},
+		{needs("Python", detect.Tool{Program: "python3"}, detect.Tool{Program: "meson"}), "python-trixie", "debootstrap:trixie?include=meson,python3"},
 		{needs("CMake", detect.Tool{Program: "cmake"}, detect.Tool{Program: "c++"}), "cmake-trixie", "debootstrap:trixie?include=cmake,g++"},
 	} {
 		name, source := c.needs.Proposal([]detect.Image{{Names: []string{"go-trixie", "golang:1.24"}}})

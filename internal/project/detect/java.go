@@ -4,10 +4,10 @@ import (
 	"encoding/xml"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/project/jvm"
 )
 
@@ -153,7 +153,7 @@ func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 }
 
 // included matches the quoted names of subprojects in the include lines of settings.gradle.
-var included = regexp.MustCompile(`['"]:?([A-Za-z0-9_.:-]+)['"]`)
+var included = lazyregexp.New(`['"]:?([A-Za-z0-9_.:-]+)['"]`)
 
 func lookGradle(t *tree, file string) *Project {
 	p := &Project{Tools: tools("javac"), Notes: []string{"Gradle before release 9 stores the time of the build in archives. Then results differ, unless build.gradle sets preserveFileTimestamps = false and reproducibleFileOrder = true"}}

@@ -17,6 +17,14 @@ const (
 	// maxDirs limits how many directories are searched for programs. Kubernetes has 5,000 directories including its
 	// vendored packages, which are not searched.
 	maxDirs = 5_000
+	// maxParts limits the parts of a repository that get jobs, because each gavel run builds all of them three times.
+	maxParts = 20
+	// maxAsideDirs limits how many directories of examples or fixtures are searched for a project to name.
+	maxAsideDirs = 200
+	// maxPartsBytes limits the jobs of all parts. The rest of a job file's 64 KiB is for images, comments and [release].
+	maxPartsBytes = 48 << 10
+	// maxPartNameBytes limits the name of a part, because a job's name may have at most 100 bytes.
+	maxPartNameBytes = 60
 	// maxScripts limits how many scripts are followed when scripts run other scripts.
 	maxScripts = 20
 	// maxStarlarkFiles limits how many files of a Bazel workspace are read.

@@ -2,15 +2,16 @@ package detect
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Submit returns the arguments of gavel submit that build the directory dir. An empty image selects the tools of the
+// Submit returns the arguments of gavel submit that build the project. dir is the top of its repository.
+// An empty image selects the tools of the
 // machine that builds. The arguments name a lock file only if gavel submit cannot infer it from the command.
 func (p *Project) Submit(dir, image string) []string {
+	p = p.atTop()
 	var args []string
 	if image != "" {
 		args = append(args, "--image", image)
@@ -21,8 +22,12 @@ func (p *Project) Submit(dir, image string) []string {
 	if p.unlocked {
 		args = append(args, "--lock", "none")
 	}
-	if slices.Contains(p.Locks, hashedRequirements) {
-		args = append(args, "--lock", hashedRequirements)
+	if p.Name != "" && !p.unlocked {
+		for _, lock := range p.Locks {
+			args = append(args, "--lock", lock)
+		}
+	} else if p.python != nil && len(p.Locks) > 0 && p.Locks[0] != "requirements.txt" {
+		args = append(args, "--lock", p.Locks[0])
 	}
 	for _, file := range p.Fetch {
 		args = append(args, "--fetch", file)

@@ -110,3 +110,27 @@ func TestLookWithOutputs(t *testing.T) {
 		t.Errorf("with an output: %+v, %v", p, err)
 	}
 }
+
+func TestTheSearchForPartsFollowsNoLinkToADirectory(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"build.txt": "echo >app\n", "lib/": ""})
+	for name, target := range map[string]string{"lib/build.sh": "../build.txt", "lib/up": "..", "again": "lib"} {
+		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if repo, err := detect.LookAll(dir); err != nil || len(repo.Parts) != 1 || repo.Parts[0].File != "lib/build.sh" {
+		t.Errorf("%+v, %v", repo, err)
+	}
+}
+
+func TestAPackageGetsTheFileThatItsPartLinksTo(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"LICENSE": "free", "web/package.json": `{"name": "a", "version": "1.0.0", "scripts": {"test": "node t.js"}}`})
+	if err := os.Symlink("../LICENSE", filepath.Join(dir, "web/LICENSE")); err != nil {
+		t.Fatal(err)
+	}
+	if said := saysOfParts(dir); !strings.Contains(said, "cd web && cp --remove-destination ../LICENSE LICENSE && mkdir -p packed && npm pack") {
+		t.Error(said)
+	}
+}

@@ -1,12 +1,10 @@
 package detect
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gavel/internal/base/hostgo"
@@ -55,11 +53,6 @@ var hiddenConfigDirs = map[string]string{"mvn": "/etc/maven"}
 
 // findProgram returns the path at which a build without an image finds a program, or "".
 func findProgram(program string) string {
-	if slices.Contains(modules, program) {
-		byPip, _ := filepath.Glob("/usr/local/lib/python3*/*-packages/" + program) // the patterns are constant
-		byDebian, _ := filepath.Glob("/usr/lib/python3/dist-packages/" + program)
-		return cmp.Or(slices.Concat(byDebian, byPip)...)
-	}
 	for dir := range strings.SplitSeq(machinePath(), ":") {
 		at := filepath.Join(dir, program)
 		if info, err := os.Stat(at); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
@@ -74,9 +67,6 @@ func findProgram(program string) string {
 func versionOf(ctx context.Context, t Tool, at string) string {
 	if t.Version == "" {
 		return ""
-	}
-	if slices.Contains(modules, t.Program) {
-		return moduleVersion(at)
 	}
 	if real, _ := filepath.Glob(at + "-[0-9]"); t.Program == "bazel" && len(real) == 1 { // Debian's prints no version
 		return strings.TrimPrefix(real[0], at+"-")

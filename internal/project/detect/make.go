@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // makefile holds the variables and rules that can be read from a Makefile's text without running anything.
@@ -27,9 +28,9 @@ type rule struct {
 }
 
 var (
-	makeVariable = regexp.MustCompile(`^(?:export\s+|override\s+)?([A-Za-z0-9_.-]+)\s*(\?=|\+=|::?=|=)\s*(.*)$`)
-	makeRule     = regexp.MustCompile(`^([^\s:=#][^:=#]*?)\s*::?(?:[^=]|$)`)
-	makeUse      = regexp.MustCompile(`\$\(([A-Za-z0-9_.-]+)\)|\$\{([A-Za-z0-9_.-]+)\}`)
+	makeVariable = lazyregexp.New(`^(?:export\s+|override\s+)?([A-Za-z0-9_.-]+)\s*(\?=|\+=|::?=|=)\s*(.*)$`)
+	makeRule     = lazyregexp.New(`^([^\s:=#][^:=#]*?)\s*::?(?:[^=]|$)`)
+	makeUse      = lazyregexp.New(`\$\(([A-Za-z0-9_.-]+)\)|\$\{([A-Za-z0-9_.-]+)\}`)
 )
 
 func readMakefile(t *tree, text string) *makefile {
@@ -108,7 +109,7 @@ func (m *makefile) addRule(line string) (now []*rule) {
 	head, tail, _ := strings.Cut(line, ":")
 	needs, recipe, _ := strings.Cut(strings.TrimPrefix(tail, ":"), ";")
 	needs, _, _ = strings.Cut(needs, "|")
-	for _, target := range strings.Fields(m.expand(head)) {
+	for target := range strings.FieldsSeq(m.expand(head)) {
 		switch {
 		case target == ".PHONY":
 			m.phony = append(m.phony, strings.Fields(m.expand(needs))...)
@@ -170,7 +171,7 @@ func (m *makefile) productsOf(target string) (files []string) {
 	if len(files) > 0 {
 		return files
 	}
-	for _, need := range strings.Fields(m.expand(strings.Join(r.needs, " "))) {
+	for need := range strings.FieldsSeq(m.expand(strings.Join(r.needs, " "))) {
 		files = append(files, m.productsOf(need)...)
 	}
 	return files
@@ -223,17 +224,17 @@ func (m *makefile) hasImplicitRule(target string) bool {
 }
 
 // toolWords maps each tool to a pattern that matches its use in a Makefile.
-var toolWords = map[string]*regexp.Regexp{
-	"cc":         regexp.MustCompile(`\$[({]CC[)}]|(?m:^\t\W*(?:gcc|cc|clang)\s)`),
-	"c++":        regexp.MustCompile(`\$[({]CXX[)}]|(?m:^\t\W*(?:g\+\+|c\+\+|clang\+\+)\s)`),
-	"go":         regexp.MustCompile(`(?m:^\t.*\bgo (?:build|install)\b)`),
-	"cargo":      regexp.MustCompile(`(?m:^\t.*\bcargo\s)`),
-	"cmake":      regexp.MustCompile(`(?m:^\t.*\bcmake\s)`),
-	"npm":        regexp.MustCompile(`(?m:^\t.*\bnpm\s)`),
-	"python3":    regexp.MustCompile(`(?m:^\t.*\bpython3\s)`),
-	"bison":      regexp.MustCompile(`(?m:^\t.*\b(?:bison|yacc)\s)|\$[({]YACC[)}]`),
-	"flex":       regexp.MustCompile(`(?m:^\t.*\b(?:flex|lex)\s)|\$[({]LEX[)}]`),
-	"pkg-config": regexp.MustCompile(`\bpkg-config\s`),
+var toolWords = map[string]*lazyregexp.Regexp{
+	"cc":         lazyregexp.New(`\$[({]CC[)}]|(?m:^\t\W*(?:gcc|cc|clang)\s)`),
+	"c++":        lazyregexp.New(`\$[({]CXX[)}]|(?m:^\t\W*(?:g\+\+|c\+\+|clang\+\+)\s)`),
+	"go":         lazyregexp.New(`(?m:^\t.*\bgo (?:build|install)\b)`),
+	"cargo":      lazyregexp.New(`(?m:^\t.*\bcargo\s)`),
+	"cmake":      lazyregexp.New(`(?m:^\t.*\bcmake\s)`),
+	"npm":        lazyregexp.New(`(?m:^\t.*\bnpm\s)`),
+	"python3":    lazyregexp.New(`(?m:^\t.*\bpython3\s)`),
+	"bison":      lazyregexp.New(`(?m:^\t.*\b(?:bison|yacc)\s)|\$[({]YACC[)}]`),
+	"flex":       lazyregexp.New(`(?m:^\t.*\b(?:flex|lex)\s)|\$[({]LEX[)}]`),
+	"pkg-config": lazyregexp.New(`\bpkg-config\s`),
 }
 
 // tools returns the tools that the recipes run, and the compilers that make's built-in rules need for the project's

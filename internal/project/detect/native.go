@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // installDir returns the directory into which a C or C++ project is installed. Using that directory as the output gives
@@ -67,9 +68,9 @@ type cmakeLists struct {
 
 // cmakeCommand matches a CMake command and its arguments. It assumes that parentheses in the arguments are not nested
 // further, which is true of the commands that matter here.
-var cmakeCommand = regexp.MustCompile(`(?m)\b([A-Za-z_]+)\s*\(((?:[^()]|\([^()]*\))*)\)`)
+var cmakeCommand = lazyregexp.New(`(?m)\b([A-Za-z_]+)\s*\(((?:[^()]|\([^()]*\))*)\)`)
 
-var cmakeComment = regexp.MustCompile(`(?m)#.*$`)
+var cmakeComment = lazyregexp.New(`(?m)#.*$`)
 
 func lookCMake(t *tree, file string) *Project {
 	c := &cmakeLists{tree: t, vars: map[string]string{"CMAKE_BINARY_DIR": "", "PROJECT_BINARY_DIR": ""}}
@@ -136,7 +137,7 @@ func (c *cmakeLists) readCommands(file string, visit func(name string, args []st
 }
 
 // cmakeVariable matches a variable reference such as ${NAME}.
-var cmakeVariable = regexp.MustCompile(`\$\{([A-Za-z0-9_]+)\}`)
+var cmakeVariable = lazyregexp.New(`\$\{([A-Za-z0-9_]+)\}`)
 
 func (c *cmakeLists) expand(text string) string {
 	return cmakeVariable.ReplaceAllStringFunc(text, func(v string) string {
@@ -206,11 +207,11 @@ func (c *cmakeLists) appendTarget(list []string, dir, variable, name string) []s
 }
 
 var (
-	mesonTarget  = regexp.MustCompile(`\b(executable|library|shared_library|static_library|both_libraries)\s*\(\s*'([^']+)'`)
-	mesonInstall = regexp.MustCompile(`\binstall\s*:\s*true|\binstall_[a-z]+\s*\(`)
-	mesonSubdir  = regexp.MustCompile(`\bsubdir\s*\(\s*'([^']+)'`)
-	mesonWants   = regexp.MustCompile(`\bdependency\s*\(\s*'([^'@]+)'`)
-	mesonProject = regexp.MustCompile(`\bproject\s*\(([^)]*)`)
+	mesonTarget  = lazyregexp.New(`\b(executable|library|shared_library|static_library|both_libraries)\s*\(\s*'([^']+)'`)
+	mesonInstall = lazyregexp.New(`\binstall\s*:\s*true|\binstall_[a-z]+\s*\(`)
+	mesonSubdir  = lazyregexp.New(`\bsubdir\s*\(\s*'([^']+)'`)
+	mesonWants   = lazyregexp.New(`\bdependency\s*\(\s*'([^'@]+)'`)
+	mesonProject = lazyregexp.New(`\bproject\s*\(([^)]*)`)
 )
 
 func lookMeson(t *tree, file string) *Project {

@@ -3,9 +3,9 @@ package detect
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/verify/diff"
 )
 
@@ -37,7 +37,7 @@ func (c *cmakeLists) release(p *Project) *Release {
 	return r
 }
 
-var mesonName = regexp.MustCompile(`\bproject\s*\(\s*'([^']+)'`)
+var mesonName = lazyregexp.New(`\bproject\s*\(\s*'([^']+)'`)
 
 // mesonRelease returns the release jobs of a Meson project. shared says whether the project has a shared library.
 func mesonRelease(t *tree, p *Project, shared bool) *Release {
@@ -54,8 +54,8 @@ func mesonRelease(t *tree, p *Project, shared bool) *Release {
 }
 
 var (
-	autoconfName = regexp.MustCompile(`(?m)^(?:AC_INIT\(\s*\[?(?:GNU )?|PACKAGE_TARNAME=')([\w.+-]+)`)
-	usesLibtool  = regexp.MustCompile(`LT_INIT|PROG_LIBTOOL|ltmain\.sh`)
+	autoconfName = lazyregexp.New(`(?m)^(?:AC_INIT\(\s*\[?(?:GNU )?|PACKAGE_TARNAME=')([\w.+-]+)`)
+	usesLibtool  = lazyregexp.New(`LT_INIT|PROG_LIBTOOL|ltmain\.sh`)
 )
 
 // configureRelease returns the release jobs of a project with a configure script. prepare lists the steps before
@@ -96,7 +96,7 @@ func (m *makefile) release(p *Project) *Release {
 }
 
 // firstGroup returns what the first group of a pattern matches in a text, or "".
-func firstGroup(pattern *regexp.Regexp, text string) string {
+func firstGroup(pattern *lazyregexp.Regexp, text string) string {
 	if m := pattern.FindStringSubmatch(text); m != nil {
 		return m[1]
 	}

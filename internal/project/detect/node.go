@@ -6,29 +6,31 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tailscale/hujson"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // manifest holds the fields of a package.json that gavel needs.
 type manifest struct {
-	Name            string            `json:"name"`
-	Version         string            `json:"version"`
-	Private         bool              `json:"private"`
-	Main            any               `json:"main"`
-	Module          any               `json:"module"`
-	Types           any               `json:"types"`
-	Bin             any               `json:"bin"`
-	Exports         any               `json:"exports"`
-	Scripts         map[string]string `json:"scripts"`
-	Dependencies    map[string]any    `json:"dependencies"`
-	DevDependencies map[string]any    `json:"devDependencies"`
-	Workspaces      any               `json:"workspaces"`
-	Engines         any               `json:"engines"`
-	PackageManager  any               `json:"packageManager"`
+	Name             string            `json:"name"`
+	Version          string            `json:"version"`
+	Private          bool              `json:"private"`
+	Main             any               `json:"main"`
+	Module           any               `json:"module"`
+	Types            any               `json:"types"`
+	Bin              any               `json:"bin"`
+	Exports          any               `json:"exports"`
+	Scripts          map[string]string `json:"scripts"`
+	Dependencies     map[string]any    `json:"dependencies"`
+	DevDependencies  map[string]any    `json:"devDependencies"`
+	PeerDependencies map[string]any    `json:"peerDependencies"`
+	Workspaces       any               `json:"workspaces"`
+	Engines          any               `json:"engines"`
+	PackageManager   any               `json:"packageManager"`
 }
 
 // nodeProject is a Node project: its package.json and the files in the same directory.
@@ -70,6 +72,13 @@ func lookNode(t *tree, file string) *Project {
 		p.Tools, install = p.Tools[:1], "pnpm install --frozen-lockfile"
 		p.Notes = append(p.Notes, "the project uses pnpm, which Debian does not have: name an --image that has it. Gavel is untried with pnpm itself")
 	}
+	if members := n.members(); len(members) > 0 {
+		n.setLocks(p, manager, lock)
+		return n.workspace(p, members, manager, install)
+	}
+	if n.isPublished() {
+		p.versions = []string{n.Version}
+	}
 	var steps []string
 	if len(n.Dependencies)+len(n.DevDependencies) > 0 || n.Workspaces != nil {
 		steps = []string{install}
@@ -109,7 +118,9 @@ func lookNode(t *tree, file string) *Project {
 	case len(steps) > 0:
 		p.weak = true
 		p.Outputs, p.Tree = []string{"node_modules"}, true
-		p.Notes = append(p.Notes, "package.json has no script build, so the result is the directory with the installed packages")
+	case p.Test != nil:
+		p.weak, p.Unpublished, p.Outputs, p.Command = true, true, []string{}, p.Test.Command
+		return p
 	default:
 		return nil
 	}
@@ -135,7 +146,7 @@ func (n *nodeProject) engine() string {
 	engines, _ := n.Engines.(map[string]any)
 	wanted, _ := engines["node"].(string)
 	lowest := ""
-	for _, one := range strings.Split(wanted, "||") {
+	for one := range strings.SplitSeq(wanted, "||") {
 		if v := numbers.FindString(one); v != "" && !strings.Contains(one, "<") || strings.Contains(one, ">") {
 			if lowest == "" || older(v, lowest) {
 				lowest = v
@@ -195,15 +206,15 @@ func (n *nodeProject) hasPackScripts() bool {
 type bundler struct {
 	verb   string // its first argument; empty for any
 	writes string
-	config string         // files that may name another one, as a pattern of path.Match
-	key    *regexp.Regexp // how they name it
+	config string             // files that may name another one, as a pattern of path.Match
+	key    *lazyregexp.Regexp // how they name it
 }
 
 var (
-	outDir   = regexp.MustCompile(`\boutDir:\s*['"]([^'"]+)['"]`)
-	distDir  = regexp.MustCompile(`\bdistDir:\s*['"]([^'"]+)['"]`)
-	joined   = regexp.MustCompile(`\bpath:\s*(?:path\.)?(?:resolve|join)\(\s*__dirname\s*,\s*['"]([^'"]+)['"]\s*\)`)
-	intoFile = regexp.MustCompile(`\b(?:file|dir):\s*['"]([^'"]+)['"]`)
+	outDir   = lazyregexp.New(`\boutDir:\s*['"]([^'"]+)['"]`)
+	distDir  = lazyregexp.New(`\bdistDir:\s*['"]([^'"]+)['"]`)
+	joined   = lazyregexp.New(`\bpath:\s*(?:path\.)?(?:resolve|join)\(\s*__dirname\s*,\s*['"]([^'"]+)['"]\s*\)`)
+	intoFile = lazyregexp.New(`\b(?:file|dir):\s*['"]([^'"]+)['"]`)
 )
 
 var bundlers = map[string][]bundler{
@@ -217,7 +228,7 @@ var bundlers = map[string][]bundler{
 	"remix":            {{"build", "build", "", nil}},
 	"docusaurus":       {{"build", "build", "", nil}},
 	"gatsby":           {{"build", "public", "", nil}},
-	"vue-cli-service":  {{"build", "dist", "vue.config.*", regexp.MustCompile(`\boutputDir:\s*['"]([^'"]+)['"]`)}},
+	"vue-cli-service":  {{"build", "dist", "vue.config.*", lazyregexp.New(`\boutputDir:\s*['"]([^'"]+)['"]`)}},
 	"ng":               {{"build", "dist", "", nil}},
 	"parcel":           {{"build", "dist", "", nil}},
 	"webpack":          {{"", "dist", "webpack.config.*", joined}},

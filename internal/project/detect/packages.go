@@ -2,13 +2,14 @@ package detect
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
-// Tool is a program that a build runs, or a module that such a program needs.
+// Tool is a program that a build runs.
 type Tool struct {
 	Program string `json:"program"`
 	Package string `json:"package"` // Debian's, which has it
@@ -32,39 +33,28 @@ var suites = [3]string{"bookworm", "trixie", "testing"}
 const firstSuite = 1
 
 var programs = map[string]packaged{
-	"go":             {[]string{"golang-go", "gcc", "libc6-dev"}, [3]string{"1.19", "1.24", "1.27"}}, // cgo needs the C compiler
-	"cargo":          {[]string{"cargo", "libc6-dev"}, [3]string{"1.63", "1.85", "1.97"}},
-	"node":           {[]string{"nodejs"}, [3]string{"18.20", "20.19", "24.21"}},
-	"npm":            {[]string{"npm"}, [3]string{"9.2", "9.2", "12.2"}},
-	"yarnpkg":        {[]string{"yarnpkg"}, [3]string{}},
-	"python3":        {[]string{"python3"}, [3]string{"3.11", "3.13", "3.14"}},
-	"pip":            {[]string{"python3-pip"}, [3]string{"23.0", "25.1", "26.2"}},
-	"setuptools":     {[]string{"python3-setuptools"}, [3]string{"66.1", "78.1", "84.0"}},
-	"setuptools_scm": {[]string{"python3-setuptools-scm"}, [3]string{}},
-	"wheel":          {[]string{"python3-wheel"}, [3]string{}},
-	"hatchling":      {[]string{"python3-hatchling"}, [3]string{}},
-	"flit_core":      {[]string{"flit"}, [3]string{"3.8", "3.12", "3.12"}},
-	"poetry":         {[]string{"python3-poetry-core"}, [3]string{}},
-	"pdm":            {[]string{"python3-pdm-backend"}, [3]string{}},
-	"maturin":        {[]string{"python3-maturin"}, [3]string{}},
-	"mesonpy":        {[]string{"python3-mesonpy"}, [3]string{}},
-	"pytest":         {[]string{"python3-pytest"}, [3]string{}},
-	"pytest_cov":     {[]string{"python3-pytest-cov"}, [3]string{}},
-	"cc":             {[]string{"gcc", "libc6-dev"}, [3]string{"12.2", "14.2", "16.1"}},
-	"c++":            {[]string{"g++"}, [3]string{"12.2", "14.2", "16.1"}},
-	"make":           {[]string{"make"}, [3]string{}},
-	"cmake":          {[]string{"cmake"}, [3]string{"3.25", "3.31", "4.3"}},
-	"meson":          {[]string{"meson"}, [3]string{"1.0.1", "1.7", "1.12"}},
-	"autoreconf":     {[]string{"autoconf", "automake", "libtool"}, [3]string{}},
-	"git":            {[]string{"git"}, [3]string{}},
-	"xz":             {[]string{"xz-utils"}, [3]string{}},
-	"pkg-config":     {[]string{"pkgconf"}, [3]string{}},
-	"bison":          {[]string{"bison"}, [3]string{}},
-	"flex":           {[]string{"flex"}, [3]string{}},
-	"javac":          {[]string{"default-jdk-headless"}, [3]string{"17", "21", "25"}},
-	"mvn":            {[]string{"maven"}, [3]string{"3.8", "3.9", "3.9"}},
-	"bazel":          {[]string{"bazel-bootstrap"}, [3]string{"4.2", "4.2", "7.7"}},
-	"gradle":         {[]string{"gradle"}, [3]string{"4.4", "4.4", "4.7"}},
+	"go":         {[]string{"golang-go", "gcc", "libc6-dev"}, [3]string{"1.19", "1.24", "1.27"}}, // cgo needs the C compiler
+	"cargo":      {[]string{"cargo", "libc6-dev"}, [3]string{"1.63", "1.85", "1.97"}},
+	"node":       {[]string{"nodejs"}, [3]string{"18.20", "20.19", "24.21"}},
+	"npm":        {[]string{"npm"}, [3]string{"9.2", "9.2", "12.2"}},
+	"yarnpkg":    {[]string{"yarnpkg"}, [3]string{}},
+	"python3":    {[]string{"python3"}, [3]string{"3.11", "3.13", "3.14"}},
+	"pip":        {[]string{"python3-pip"}, [3]string{"23.0", "25.1", "26.2"}},
+	"cc":         {[]string{"gcc", "libc6-dev"}, [3]string{"12.2", "14.2", "16.1"}},
+	"c++":        {[]string{"g++"}, [3]string{"12.2", "14.2", "16.1"}},
+	"make":       {[]string{"make"}, [3]string{}},
+	"cmake":      {[]string{"cmake"}, [3]string{"3.25", "3.31", "4.3"}},
+	"meson":      {[]string{"meson"}, [3]string{"1.0.1", "1.7", "1.12"}},
+	"autoreconf": {[]string{"autoconf", "automake", "libtool"}, [3]string{}},
+	"git":        {[]string{"git"}, [3]string{}},
+	"xz":         {[]string{"xz-utils"}, [3]string{}},
+	"pkg-config": {[]string{"pkgconf"}, [3]string{}},
+	"bison":      {[]string{"bison"}, [3]string{}},
+	"flex":       {[]string{"flex"}, [3]string{}},
+	"javac":      {[]string{"default-jdk-headless"}, [3]string{"17", "21", "25"}},
+	"mvn":        {[]string{"maven"}, [3]string{"3.8", "3.9", "3.9"}},
+	"bazel":      {[]string{"bazel-bootstrap"}, [3]string{"4.2", "4.2", "7.7"}},
+	"gradle":     {[]string{"gradle"}, [3]string{"4.4", "4.4", "4.7"}},
 }
 
 // packageDeps maps Debian packages to their dependencies. It lists only the dependencies that matter for the table
@@ -88,9 +78,6 @@ func tool(program, version string) Tool {
 	return Tool{Program: program, Package: programs[program].packages[0], Version: version}
 }
 
-// modules lists the entries of `programs` that are Python modules and not executables. They build wheels, or run tests.
-var modules = []string{"setuptools", "setuptools_scm", "wheel", "hatchling", "flit_core", "poetry", "pdm", "maturin", "mesonpy", "pytest", "pytest_cov"}
-
 func tools(names ...string) (all []Tool) {
 	for _, name := range names {
 		all = append(all, tool(name, ""))
@@ -111,7 +98,7 @@ func closure(packages []string) map[string]bool {
 }
 
 // numbers matches a version number in a program's output, in an image tag or in a requirement.
-var numbers = regexp.MustCompile(`[0-9]+(\.[0-9]+)*`)
+var numbers = lazyregexp.New(`[0-9]+(\.[0-9]+)*`)
 
 // older reports whether version a is older than version b. It compares only the components that both have, so 1.26 is
 // not older than 1.26.8. An empty version counts as 0.

@@ -43,6 +43,9 @@ func readExamples(t testing.TB, path string) (all []example) {
 
 // says is what gavel finds out about a directory, a line for each fact. Some facts are said only in one file of testdata.
 func says(dir string, file string) string {
+	if file == "parts.txt" {
+		return saysOfParts(dir)
+	}
 	p, err := detect.Look(dir)
 	if err != nil {
 		return fmt.Sprintf("error: %v\n", err)
@@ -78,6 +81,9 @@ func says(dir string, file string) string {
 	}
 	if p.Release != nil && file == "releases.txt" {
 		out.WriteString(releases(p.Release))
+		for _, dir := range p.Unignored {
+			fmt.Fprintln(&out, "git does not ignore", dir)
+		}
 	}
 	return out.String()
 }

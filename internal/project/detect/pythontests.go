@@ -1,36 +1,29 @@
 package detect
 
 import (
+	"bytes"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/display/words"
 )
 
-// testPackages is the directory into which the job of Python's tests installs packages.
-const testPackages = "/tmp/packages"
-
-// testRequirements lists the usual names of the file with the packages that tests need.
-var testRequirements = []string{
-	"requirements-test.txt", "requirements-tests.txt", "test-requirements.txt", "requirements/test.txt", "requirements/tests.txt",
-	"requirements-dev.txt", "dev-requirements.txt", "requirements/dev.txt",
-}
+// testsDir is the virtual environment in which Python's tests run.
+const testsDir = "/tmp/tests"
 
 var (
-	pythonTestFile = regexp.MustCompile(`^(test.*|.*_test)\.py$`)
-	pytestFile     = regexp.MustCompile(`^(test_.*|.*_test)\.py$`) // pytest collects these by default
-	pythonTest     = regexp.MustCompile(`(?m)^\s*(async )?def test`)
+	pythonTestFile = lazyregexp.New(`^(test.*|.*_test)\.py$`)
+	pytestFile     = lazyregexp.New(`^(test_.*|.*_test)\.py$`) // pytest collects these by default
+	pythonTest     = lazyregexp.New(`(?m)^\s*(async )?def test`)
 	// pytestOnly matches the tests that unittest does not find: functions, and classes without a base.
-	pytestOnly     = regexp.MustCompile(`(?m)^(async )?def test|^class Test\w*(\(\)|\(object\))?:|^(import|from) pytest\b`)
-	unittestUse    = regexp.MustCompile(`unittest|TestCase`) // the bases of a file without it may be plain classes
-	pytestSettings = regexp.MustCompile(`(?m)^\[(tool[.:])?pytest\b`)
-	pythonImport   = regexp.MustCompile(`(?m)^(?:import ([A-Za-z]\w*)[\w.]*(?: as \w+)? *(?:$|[,;#\r])|from ([A-Za-z]\w*)[\w.]* import\b)`)
-	setupRequires  = regexp.MustCompile(`\binstall_requires\s*=\s*(\[(?:[^][]|\[[^]]*\])*\]|\w+)`)
-	configRequires = regexp.MustCompile(`(?m)^install_requires\s*=(.*(?:\n[ \t]+.*)*)`)
-	quotedText     = regexp.MustCompile(`"[^"]*"|'[^']*'`)
+	pytestOnly       = lazyregexp.New(`(?m)^(async )?def test|^class Test\w*(\(\)|\(object\))?:|^(import|from) pytest\b`)
+	unittestUse      = lazyregexp.New(`unittest|TestCase`) // the bases of a file without it may be plain classes
+	pytestSettings   = lazyregexp.New(`(?m)^\[(tool[.:])?pytest\b.*(\n([^[\n].*)?)*`)
+	coverageOfSource = lazyregexp.New(`--cov[= ",']+(\./)?src\b`)
+	pythonImport     = lazyregexp.New(`(?m)^(?:import ([A-Za-z]\w*)[\w.]*(?: as \w+)? *(?:$|[,;#\r])|from ([A-Za-z]\w*)[\w.]* import\b)`)
 )
 
 // pythonTests holds what the files of a Python project show about its tests.
@@ -39,11 +32,12 @@ type pythonTests struct {
 	files    []string        // that have tests
 	pytest   bool            // unittest cannot run all of them
 	imported map[string]bool // the modules that these files always import
+	uses     map[string]bool // the plug-ins and tools that these files show a use of
 	own      map[string]bool // the names of the project's files and directories, without endings
 }
 
 func readPythonTests(t *tree) *pythonTests {
-	y := &pythonTests{tree: t, imported: map[string]bool{}, own: map[string]bool{}}
+	y := &pythonTests{tree: t, imported: map[string]bool{}, uses: map[string]bool{}, own: map[string]bool{}}
 	wanted := func(name string) bool { return hasEnding(name, ".py", ".pyx", ".c", ".cpp") }
 	t.search(".", wanted, func(name string, head []byte) bool {
 		parts := strings.Split(strings.TrimSuffix(name, path.Ext(name)), "/")
@@ -62,6 +56,12 @@ func readPythonTests(t *tree) *pythonTests {
 		default:
 			return false
 		}
+		for _, plugin := range pytestPlugins {
+			y.uses[plugin.name] = y.uses[plugin.name] || bytes.Contains(head, []byte(plugin.use))
+		}
+		for _, name := range sideTools {
+			y.uses[name] = y.uses[name] || bytes.Contains(head, []byte(`"`+name+`"`)) || bytes.Contains(head, []byte(`'`+name+`'`)) || bytes.Contains(head, []byte("import "+name))
+		}
 		for _, m := range pythonImport.FindAllSubmatch(head, -1) {
 			y.imported[string(m[1])+string(m[2])] = true
 		}
@@ -70,43 +70,57 @@ func readPythonTests(t *tree) *pythonTests {
 	return y
 }
 
-// settings returns the text of the files that configure pytest.
+// settings returns the sections of the project's files that configure pytest.
 func (y *pythonTests) settings() (text string) {
-	for _, name := range []string{"pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg"} {
-		if one := y.text(name); pytestSettings.MatchString(one) {
-			text += one
-		}
+	for _, name := range []string{"pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg"} {
+		text += strings.Join(pytestSettings.FindAllString(y.text(name), -1), "\n")
 	}
 	return text
 }
 
-// packages returns the other projects' packages that the tests need: the project's dependencies, and the modules that
-// the tests import.
-func (y *pythonTests) packages(settings table) (names []string) {
-	required := settings.table("project").texts("dependencies")
-	required = append(required, sortedKeys(settings.table("tool").table("poetry").table("dependencies"))...)
-	required = append(required, strings.Split(firstGroup(configRequires, y.text("setup.cfg")), "\n")...)
-	list := firstGroup(setupRequires, y.text("setup.py"))
-	for _, quoted := range quotedText.FindAllString(list, -1) {
-		required = append(required, quoted[1:len(quoted)-1])
+// pytestPlugins lists common plug-ins, each with a pattern for its settings, and a text that shows its use in a test.
+var pytestPlugins = []struct {
+	name    string
+	setting *lazyregexp.Regexp
+	use     string
+}{
+	{"pytest-cov", lazyregexp.New(`--(no-)?cov\b`), "no_cover"},
+	{"pytest-xdist", lazyregexp.New(`["' ]-n[ =]?(auto|logical|[0-9"'])|--numprocesses|--dist\b`), "xdist"},
+	{"pytest-timeout", lazyregexp.New(`(?m)^timeout\b|--timeout\b`), "pytest.mark.timeout"},
+	{"pytest-asyncio", lazyregexp.New(`asyncio[_-]mode`), "pytest.mark.asyncio"},
+	{"pytest-mock", lazyregexp.New(`mock_use_standalone_module`), " mocker.patch"},
+	{"pytest-benchmark", lazyregexp.New(`--benchmark-`), "(benchmark"},
+}
+
+// sideTools lists programs that groups for tests often have, although only other commands than the tests' start them.
+var sideTools = strings.Fields(`black codecov coverage coveralls flake8 isort mypy nox pre-commit pylint pyright pytest-cov pytest-xdist ruff tox twine`)
+
+// leavesOut reports whether the tests need no package of this name, although a group for them has it.
+func (y *pythonTests) leavesOut(name string) bool {
+	return slices.Contains(sideTools, name) && !y.uses[name] && !slices.Contains(y.pytestRequirements(), name)
+}
+
+var pytestMinimum = lazyregexp.New(`(?m)^minversion *= *["']?([0-9]+(?:\.[0-9]+)*)`)
+
+// pytestRequirements returns pytest, and the plug-ins that the settings and the tests use.
+func (y *pythonTests) pytestRequirements() []string {
+	all, settings := []string{"pytest"}, y.settings()
+	if version := firstGroup(pytestMinimum, settings); version != "" {
+		all[0] += ">=" + version
+	} else if strings.Contains(settings, "[tool.pytest]") { // older versions ignore that table
+		all[0] += ">=9"
 	}
-	if list != "" && list[0] != '[' || slices.Contains(settings.table("project").texts("dynamic"), "dependencies") {
-		names = append(names, "the project's dependencies")
-	}
-	for _, requirement := range required {
-		if m := buildRequirement.FindStringSubmatch(requirement); m != nil && !strings.Contains(requirement, ";") { // a marker mostly names old versions, or Windows
-			names = append(names, m[1])
+	for _, plugin := range pytestPlugins {
+		if y.uses[plugin.name] || plugin.setting.MatchString(settings) {
+			all = append(all, plugin.name)
 		}
 	}
-	for module := range y.imported {
-		if !y.own[module] && !slices.Contains(standardModules, module) {
-			names = append(names, module)
-		}
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return slices.Contains([]string{"python", "pytest", "setuptools", "pkg_resources"}, name)
-	})
+	return all
+}
+
+// otherModules returns the modules of other projects that the tests import.
+func (y *pythonTests) otherModules() []string {
+	return slices.DeleteFunc(sortedKeys(y.imported), func(module string) bool { return y.own[module] || slices.Contains(standardModules, module) })
 }
 
 // discovery returns the arguments with which unittest finds all files of tests, and false if there are none. From its
@@ -132,96 +146,72 @@ func (y *pythonTests) discovery() (args []string, ok bool) {
 	return args, true
 }
 
-// pinned returns the first of the files that pins all of its packages by their hashes, in a list.
-func (t *tree) pinned(files ...string) []string {
-	for _, file := range files {
-		if some, bare := t.requirements(file); some && !bare {
-			return []string{file}
-		}
-	}
-	return nil
-}
-
-// pinAdvice returns a command that writes the packages of the project and its tests into a file, with their hashes.
-func (t *tree) pinAdvice() string {
-	file := testRequirements[0]
-	if i := slices.IndexFunc(testRequirements, func(name string) bool { return !t.exists(name) }); i >= 0 {
-		file = testRequirements[i]
-	}
-	switch {
-	case t.isFile("uv.lock"):
-		return "uv export --no-emit-project --all-extras --output-file " + file
-	case t.isFile("poetry.lock"):
-		return "poetry export --with dev --output " + file
-	}
-	sources := []string{t.first("setup.py", "pyproject.toml", "setup.cfg", "requirements.txt")}
-	if other := t.first(testRequirements...); other != "" {
-		sources = append(sources, other)
-	} else if sources[0] != "requirements.txt" {
-		sources = append([]string{"--all-extras"}, sources...)
-	}
-	return "pip-compile --generate-hashes --allow-unsafe --output-file " + file + " " + strings.Join(sources, " ")
-}
-
-// setPythonTest sets a Test that runs pytest, or unittest if that finds all tests. If `installs` is set, the Test first
-// installs the project, because tests may need its metadata, generated files or compiled modules.
-func (t *tree) setPythonTest(p *Project, settings table, installs bool) {
-	y := readPythonTests(t)
+// setPythonTest sets a Test that runs pytest, or unittest if that finds all tests.
+func (t *tree) setPythonTest(p *Project, settings table) {
+	y, jobs := readPythonTests(t), p.python
 	if len(y.files) == 0 {
 		p.Untested = "no file such as test_*.py has a test"
 		return
 	}
-	locks := slices.Concat(t.pinned(testRequirements...), t.pinned("requirements.txt", hashedRequirements))
-	var locked string
-	for _, file := range locks {
-		locked += "\n" + strings.ToLower(strings.ReplaceAll(t.text(file), "_", "-"))
-	}
-	if needed := y.packages(settings); len(needed) > 0 && len(locks) == 0 {
-		p.Untested = fmt.Sprintf("they need %s, and no file of requirements pins that by hashes. `%s` writes such a file", words.Paths(needed), t.pinAdvice())
-		return
-	}
-	if installs {
-		locks = append(locks, t.pinned(buildTools)...)
-	}
-	steps := []string{"export PYTHONPATH=" + testPackages + " PATH=" + testPackages + "/bin:$PATH"}
-	if len(locks) > 0 {
-		steps = append(steps, "pip install --quiet --require-hashes --target "+testPackages+" -r "+strings.Join(locks, " -r "))
-	}
-	if installs && t.isFile("setup.py") && !t.isDir("src") && strings.Contains(t.text("setup.py"), "ext_modules") { // the tests import the sources
-		steps = append(steps, "python3 setup.py --quiet build_ext --inplace")
-	}
-	if installs {
-		steps = append(steps, "pip install --quiet --no-deps --no-build-isolation --target "+testPackages+" .")
-	}
+	wanted, test := t.readRequirements(settings), &Test{}
 	if args, ok := y.discovery(); ok && !y.pytest && y.settings() == "" { // before Python 3.12, unittest succeeds without a test
 		command := Line(append([]string{"python3", "-m", "unittest", "discover", "-v"}, args...))
-		p.Test = scriptTest(steps, mustPrint(command, `ok$`)...) // a skipped test's line ends in its reason
-		p.Test.Notes = []string{"the job test runs unittest, which finds only classes of TestCase, and enters only directories with __init__.py. For other tests, change it to pytest"}
+		jobs.run = mustPrint(command, `ok$`) // a skipped test's line ends in its reason
+		test.Notes = []string{"the job test runs unittest, which finds only classes of TestCase, and enters only directories with __init__.py. For other tests, change it to pytest"}
 	} else {
-		p.Test = y.pytestTest(steps, locked)
+		jobs.run = []string{y.pytestLine()}
+		test.Reports = []string{pytestReport}
+		wanted.add(y.pytestRequirements()...)
 	}
-	p.Test.Locks = locks
+	unknown := wanted.addTests(y, jobs.out != "")
+	if len(wanted.foreign) > 0 {
+		p.Untested = fmt.Sprintf("they need %s, which gavel cannot pin, because no index has it", words.Paths(wanted.foreign))
+		return
+	}
+	jobs.tests = t.needsOf(wanted.list, "requirements-test", slices.Concat(t.pinned(testRequirements...), t.pinned("requirements.txt", hashedRequirements)))
+	if len(unknown) > 0 {
+		test.Notes = append(test.Notes, fmt.Sprintf("the tests import %s, which no requirement names. If the job test lacks such a module, add its package to the project's requirements", words.Paths(unknown)))
+	}
+	jobs.inPlace = t.isFile("setup.py") && !t.isDir("src") && strings.Contains(t.text("setup.py"), "ext_modules")
+	jobs.fromSource = t.isDir("src") && coverageOfSource.MatchString(y.settings())
+	p.Test = test
 }
 
-// pytestTest returns a Test that runs the steps and then pytest. locked is the text of the files whose packages the steps
-// install.
-func (y *pythonTests) pytestTest(steps []string, locked string) *Test {
-	const report = "junit.xml"
-	command := "python3 -m pytest --junitxml=" + report
+// testSteps returns the shell lines that install what the tests need. They install a package too, because tests may need its
+// metadata, generated files or compiled modules. It replaces a release of itself that pytest needs. `prepare` are the
+// lines that let its backend run, and buildPip is the pip that finds the backend.
+func (y *pythonJobs) testSteps(prepare []string, buildPip string) []string {
+	enter, pip := y.tests.environment(testsDir)
+	if y.out == "" {
+		return enter
+	}
+	steps := slices.Clone(prepare)
+	if y.inPlace {
+		steps = append(steps, "python3 setup.py --quiet build_ext --inplace")
+	}
+	steps = append(steps, buildPip+" wheel --quiet --no-deps --no-build-isolation --wheel-dir /tmp/wheel .")
+	if len(y.backendPath) > 0 {
+		steps = append(steps, "unset PYTHONPATH")
+	}
+	steps = append(append(steps, enter...), pip+" install --quiet --no-deps --force-reinstall /tmp/wheel/*.whl")
+	if y.fromSource {
+		steps = append(steps, `export PYTHONPATH="$PWD/src"`)
+	}
+	return steps
+}
+
+// pytestReport is the JUnit file that pytest writes.
+const pytestReport = "junit.xml"
+
+// pytestLine returns the shell line that runs pytest.
+func (y *pythonTests) pytestLine() string {
+	command := "python3 -m pytest --junitxml=" + pytestReport
 	settings := y.settings()
 	missed := slices.DeleteFunc(slices.Clone(y.files), func(name string) bool { return pytestFile.MatchString(path.Base(name)) })
 	if settings == "" && len(missed) > 0 || len(missed) == len(y.files) && !strings.Contains(settings, "python_files") {
 		command += " -o 'python_files=test*.py *_test.py'"
 	}
-	test := scriptTest(steps, command)
-	test.Reports = []string{report}
-	if !strings.Contains(locked, "\npytest==") {
-		test.Tools = tools("pytest")
-	}
-	if strings.Contains(settings, "--cov") && !strings.Contains(locked, "\npytest-cov==") {
-		test.Tools = append(test.Tools, tool("pytest_cov", ""))
-	}
-	return test
+	return command
 }
 
 // standardModules lists the modules of Python 3.10 to 3.14, as sys.stdlib_module_names does.

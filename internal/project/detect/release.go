@@ -48,6 +48,7 @@ const BuildJob = "build"
 const (
 	packageJob = "package"
 	sourceJob  = "source"
+	crateJob   = "crate"
 )
 
 // tarGzAlike is the command that packs a reproducible .tar.gz, with the same bytes on every machine and day. Without
@@ -66,14 +67,6 @@ func (t *tree) releaseDir(p *Project) string {
 		return slices.ContainsFunc(p.Outputs, func(out string) bool { return strings.HasPrefix(out+"/", name+"/") })
 	})
 	return t.freeDir(append(names, "gavel-dist")...)
-}
-
-// adviseIgnoring adds a note if git would track the jobs' output directory. The note matters because a committed result
-// would become an input of the next release.
-func (r *Release) adviseIgnoring(t *tree) {
-	if dir, _, _ := strings.Cut(r.Jobs[0].Outputs[0], "/"); t.isCommittable(dir + "/file") {
-		r.Notes = append(r.Notes, "`gavel run` writes the files of a release into "+dir+": add that to .gitignore")
-	}
 }
 
 // packDir is the directory in which the steps of binaryJob must put the files for the archive.

@@ -72,6 +72,15 @@ type crates struct {
 
 func lookRust(t *tree, file string) *Project {
 	c := &crates{tree: t, root: t.toml(file)}
+	p := c.project()
+	if c.root["workspace"] != nil {
+		p.members, p.excluded = append(sortedKeys(c.packages()), "."), c.root.table("workspace").texts("exclude")
+	}
+	return p
+}
+
+func (c *crates) project() *Project {
+	t := c.tree
 	if c.root["package"] != nil && len(c.root.table("workspace").texts("default-members")) == 0 {
 		c.addCrate(".", c.root) // cargo builds the package at the top alone
 	} else {
@@ -97,7 +106,8 @@ func lookRust(t *tree, file string) *Project {
 	names := c.programs
 	if len(names) == 0 {
 		names = c.library
-		p.Notes = append(p.Notes, "this is a library without programs, so the result is the compiled library")
+		p.library = "this is a library without programs, so the result is the compiled library"
+		p.Notes = append(p.Notes, p.library)
 	}
 	release := c.outputDir()
 	for _, name := range names {

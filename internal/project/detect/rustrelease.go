@@ -41,10 +41,7 @@ func (c *crates) unlockedLibrary() *Project {
 // crate.
 func (c *crates) packageSelection() (flags, files []string) {
 	var excluded []string
-	all := c.manifests(c.root.table("workspace").texts("members"))
-	if c.root["package"] != nil {
-		all["."] = c.root
-	}
+	all := c.packages()
 	for _, dir := range slices.Sorted(maps.Keys(all)) {
 		pkg := all[dir].table("package")
 		switch name, version := pkg.text("name"), c.inherited(pkg, "version"); {
@@ -64,6 +61,15 @@ func (c *crates) packageSelection() (flags, files []string) {
 		return []string{"--workspace"}, nil
 	}
 	return append([]string{"--workspace"}, excluded...), files
+}
+
+// packages returns the Cargo.toml of each package, keyed by its directory.
+func (c *crates) packages() map[string]table {
+	all := c.manifests(c.root.table("workspace").texts("members"))
+	if c.root["package"] != nil {
+		all["."] = c.root
+	}
+	return all
 }
 
 // inherited returns the table that holds a package's value for a key: the package's own table, or the workspace's if
@@ -103,9 +109,14 @@ func (c *crates) releaseJobs(p *Project, flags ...string) *Release {
 	out := c.releaseDir(p)
 	selection, _ := c.packageSelection()
 	pack, crates := Line(slices.Concat([]string{"cargo", "package", "--no-verify", "--target-dir", "/tmp/target"}, flags, selection)), out+"/crate"
-	crate := Job{Name: "crate", Outputs: []string{crates}, Script: lines(pack, "mkdir -p "+crates, "cp /tmp/target/package/*.crate "+crates)}
+	crate := Job{Name: crateJob, Outputs: []string{crates}, Script: lines(pack, "mkdir -p "+crates, "cp /tmp/target/package/*.crate "+crates)}
 	crate.Manual = true // cargo refuses files that are not committed
 	if len(c.programs) == 0 {
+		for _, t := range c.packages() {
+			if version := c.inherited(t.table("package"), "version").text("version"); version != "" && c.publishable(t) {
+				p.versions = append(p.versions, version)
+			}
+		}
 		return &Release{Jobs: []Job{crate}, Tools: p.Tools, Notes: []string{"a release has the crate in place of that library. `gavel run crate` tries it, after a commit"}}
 	}
 	copied := Line(slices.Concat([]string{"cp", "-R"}, p.Outputs, c.documents()))

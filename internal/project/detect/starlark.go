@@ -1,14 +1,15 @@
 package detect
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // starlarkToken matches one Starlark token: a comment, a string, a word, a line end or any other character.
-var starlarkToken = regexp.MustCompile(`#.*|"""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\w+|[=!<>]=|\n|\S`)
+var starlarkToken = lazyregexp.New(`#.*|"""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\w+|[=!<>]=|\n|\S`)
 
 // literal is the value of a Starlark expression. A string has one element. A list has its strings, followed by an empty
 // string. A literal is nil if only Bazel can compute the value.
@@ -163,10 +164,10 @@ func bounded(text string) literal {
 	return literal{text}
 }
 
-var percentField, braceField = regexp.MustCompile(`%.`), regexp.MustCompile(`\{[^{}]*\}`)
+var percentField, braceField = lazyregexp.New(`%.`), lazyregexp.New(`\{[^{}]*\}`)
 
 // fill substitutes the arguments for the fields of a Starlark format string.
-func fill(pattern literal, field *regexp.Regexp, plain literal, named map[string]literal) literal {
+func fill(pattern literal, field *lazyregexp.Regexp, plain literal, named map[string]literal) literal {
 	used, size, known := 0, 0, len(pattern) == 1
 	filled := field.ReplaceAllStringFunc(pattern.first(), func(f string) string {
 		name := strings.Trim(f, "{}")

@@ -3,9 +3,10 @@ package detect
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // option is a switch that a project of CMake or Meson declares.
@@ -76,10 +77,10 @@ func (g *guards) addTest() {
 }
 
 var (
-	testOption = regexp.MustCompile(`(?i)^([a-z0-9]+[_-]|.*(build|enable|with|include)[_-]?)?(unit[_-]?)?test(s|ing|suite)?([_-]enabled?)?$`)
-	offOption  = regexp.MustCompile(`(?i)(^|[_-])(disable|skip|no|without)[_-]`)
+	testOption = lazyregexp.New(`(?i)^([a-z0-9]+[_-]|.*(build|enable|with|include)[_-]?)?(unit[_-]?)?test(s|ing|suite)?([_-]enabled?)?$`)
+	offOption  = lazyregexp.New(`(?i)(^|[_-])(disable|skip|no|without)[_-]`)
 	// specialOption matches the options of tests that need a network, special tools or much time.
-	specialOption = regexp.MustCompile(`(?i)(^|[_-])(network|online|remote|integration|install(ed)?|fuzz\w*|valgrind|memcheck|coverage|slow|long|stress|` +
+	specialOption = lazyregexp.New(`(?i)(^|[_-])(network|online|remote|integration|install(ed)?|fuzz\w*|valgrind|memcheck|coverage|slow|long|stress|` +
 		`perf\w*|bench\w*|cuda|gpu|root|manual|interactive)([_-]|$)`)
 )
 
@@ -157,7 +158,7 @@ func (g *guards) setTest(p *Project, none string, with func(flags string) *Test)
 
 var (
 	cmakeValues  = map[bool]string{true: "ON", false: "OFF"}
-	cmakeAddTest = regexp.MustCompile(`^(\w+_)?(add|discover)_tests?$`)
+	cmakeAddTest = lazyregexp.New(`^(\w+_)?(add|discover)_tests?$`)
 )
 
 // readTestCommand records what a command of CMake means for the tests. dir is the directory that CMake is in.
@@ -263,13 +264,13 @@ func (c *cmakeLists) setTest(p *Project, out string) {
 }
 
 var (
-	mesonKeyword    = regexp.MustCompile(`^\s*(if|elif|else|endif)\b`)
-	mesonTest       = regexp.MustCompile(`^\s*test\s*\(`)
-	mesonGetOption  = regexp.MustCompile(`(\bnot\s+)?get_option\s*\(\s*'([\w-]+)'\s*\)(\.disabled\(\)|\s*[!=]=)?`)
-	mesonOption     = regexp.MustCompile(`(?m)^\s*option\s*\(`)
-	mesonOptionName = regexp.MustCompile(`^\s*'(\w[\w-]*)'`)
-	mesonType       = regexp.MustCompile(`\btype\s*:\s*'(\w+)'`)
-	mesonValue      = regexp.MustCompile(`\bvalue\s*:\s*'?(\w+)`)
+	mesonKeyword    = lazyregexp.New(`^\s*(if|elif|else|endif)\b`)
+	mesonTest       = lazyregexp.New(`^\s*test\s*\(`)
+	mesonGetOption  = lazyregexp.New(`(\bnot\s+)?get_option\s*\(\s*'([\w-]+)'\s*\)(\.disabled\(\)|\s*[!=]=)?`)
+	mesonOption     = lazyregexp.New(`(?m)^\s*option\s*\(`)
+	mesonOptionName = lazyregexp.New(`^\s*'(\w[\w-]*)'`)
+	mesonType       = lazyregexp.New(`\btype\s*:\s*'(\w+)'`)
+	mesonValue      = lazyregexp.New(`\bvalue\s*:\s*'?(\w+)`)
 )
 
 // mesonOptions returns the project's options of the types boolean and feature.

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Test describes how a project's tests are run. They use the environment variables, lock files and tools of the
@@ -20,6 +21,8 @@ type Test struct {
 	Notes   []string `json:"notes,omitempty"`   // what people should know about the tests' job
 	// Commitless says that no file shows a use of git or of the commit's time by Command.
 	Commitless bool `json:"commitless,omitempty"`
+
+	script string // the project's own script that Command runs, if any
 }
 
 // scriptTest returns a Test that runs shell lines, and stops at the first that fails.
@@ -62,16 +65,16 @@ func reportedTest(reports []string, steps ...string) *Test {
 // emptyRuns lists the runners that a project's own script may call, and that succeed without a test. `prints` is a pattern of
 // grep -E for their output in that case. The runners with no pattern fail by themselves.
 var emptyRuns = []struct {
-	called *regexp.Regexp
+	called *lazyregexp.Regexp
 	prints string
 }{
-	{regexp.MustCompile(`\bnode\b.* --test\b|\btape\b`), `^[^ ]+ tests 0$`},
-	{regexp.MustCompile(`\b_?mocha\b`), `^ +0 passing`},
-	{regexp.MustCompile(`--passWithNoTests\b|\b(jest|vitest)\b`), `^No test(s| files) found`}, // their configuration may have passWithNoTests too
-	{regexp.MustCompile(`-m unittest\b`), `^Ran 0 tests`},
-	{regexp.MustCompile(`\bctest\b`), `^No tests were found`},
-	{regexp.MustCompile(`\bmeson test\b`), `^No tests defined`},
-	{regexp.MustCompile(`\b(pytest|ava|jasmine)\b`), ""},
+	{lazyregexp.New(`\bnode\b.* --test\b|\btape\b`), `^[^ ]+ tests 0$`},
+	{lazyregexp.New(`\b_?mocha\b`), `^ +0 passing`},
+	{lazyregexp.New(`--passWithNoTests\b|\b(jest|vitest)\b`), `^No test(s| files) found`}, // their configuration may have passWithNoTests too
+	{lazyregexp.New(`-m unittest\b`), `^Ran 0 tests`},
+	{lazyregexp.New(`\bctest\b`), `^No tests were found`},
+	{lazyregexp.New(`\bmeson test\b`), `^No tests defined`},
+	{lazyregexp.New(`\b(pytest|ava|jasmine)\b`), ""},
 }
 
 // ownTest returns a Test whose last command runs a script of the project. text is that script. The Test fails if the
@@ -91,6 +94,7 @@ func ownTest(steps []string, command, text string, empty ...string) *Test {
 	if len(empty) > 0 {
 		test = scriptTest(steps, mustNotPrint(command, strings.Join(empty, "|"))...)
 	}
+	test.script = text
 	if !known {
 		test.Notes = []string{fmt.Sprintf("gavel cannot count the tests of `%s`, so make sure that it fails if it finds none", command)}
 	}
@@ -132,7 +136,7 @@ func (t *tree) search(dir string, wanted func(name string) bool, visit func(name
 
 // contains reports whether a file below dir has one of the endings, and matches a pattern. It also returns true if
 // there are too many files to tell.
-func (t *tree) contains(dir string, pattern *regexp.Regexp, endings ...string) bool {
+func (t *tree) contains(dir string, pattern *lazyregexp.Regexp, endings ...string) bool {
 	wanted := func(name string) bool { return hasEnding(name, endings...) }
 	return t.search(dir, wanted, func(_ string, head []byte) bool { return pattern.Match(head) })
 }
@@ -142,28 +146,19 @@ func hasEnding(name string, endings ...string) bool {
 }
 
 // goTest matches a function that go test runs. An example runs only if it states its output.
-var goTest = regexp.MustCompile(`(?m)^func (Test|Fuzz)\w*\(\w* ?\*[\w.]*[TF]\)|(?i:// ?(unordered )?output:)`)
+var goTest = lazyregexp.New(`(?m)^func (Test|Fuzz)\w*\(\w* ?\*[\w.]*[TF]\)|(?i:// ?(unordered )?output:)`)
 
 // setTest sets a Test that runs go test in all modules. It turns vet off, because the vet of a newer Go refuses to
 // run tests that passed before.
 func (g *goProject) setTest(p *Project) {
-	tested, apart := false, "" // apart is a module with tests that go test does not enter
-	complete := !g.search(".", func(name string) bool { return hasEnding(name, "_test.go") }, func(name string, head []byte) bool {
+	tested := g.search(".", func(name string) bool { return hasEnding(name, "_test.go") }, func(name string, head []byte) bool {
 		dir := path.Dir(name)
 		for dir != "." && !g.isFile(dir+"/go.mod") {
 			dir = path.Dir(dir)
 		}
-		if tested && g.modules[dir] != nil || !goTest.Match(head) || !isBuiltFor("linux", path.Base(name), head) {
-			return false
-		}
-		if g.modules[dir] == nil {
-			apart = dir
-		} else {
-			tested = true
-		}
-		return false
+		return g.modules[dir] != nil && goTest.Match(head) && isBuiltFor("linux", path.Base(name), head)
 	})
-	if !tested && complete {
+	if !tested {
 		p.Untested = "no file *_test.go of the module has a test that needs no build tag"
 		return
 	}
@@ -172,15 +167,12 @@ func (g *goProject) setTest(p *Project) {
 		packages = append(packages, "./"+path.Join(dir, "..."))
 	}
 	p.Test = scriptTest(mustPrint("go test -vet=off "+Line(packages), `^ok.*[^]]$`)) // other lines end in [no tests to run] or [no test files]
-	if apart != "" {
-		p.Test.Notes = []string{"the job test leaves out the tests of other modules, such as " + apart}
-	}
 }
 
 var (
-	rustTest = regexp.MustCompile(`#\[(\w+::)*(test|rstest|test_case|quickcheck)\b|include_str!\(.*README`)
+	rustTest = lazyregexp.New(`#\[(\w+::)*(test|rstest|test_case|quickcheck)\b|include_str!\(.*README`)
 	// rustFence matches the start or the end of a block of code in a documentation comment.
-	rustFence = regexp.MustCompile("(?m)^\\s*//[/!]\\s*```(.*)$")
+	rustFence = lazyregexp.New("(?m)^\\s*//[/!]\\s*```(.*)$")
 )
 
 // hasRustTest reports whether a source file has a test, or an example that cargo test runs or compiles.
@@ -224,7 +216,7 @@ func (n *nodeProject) setTest(p *Project, manager, install string) {
 	case isPlaceholder(script):
 		p.Untested = "the script test of package.json only prints a message or exits"
 		return
-	case p.unfit != nil:
+	case p.unfit != nil && n.testsNeedPackages():
 		p.Untested = "they need packages that gavel cannot fetch. " + p.unfit.Error()
 		return
 	case len(p.Locks) > 0:
@@ -233,22 +225,50 @@ func (n *nodeProject) setTest(p *Project, manager, install string) {
 	if n.Scripts["build"] != "" {
 		steps = append(steps, manager+" run build")
 	}
-	text := script
+	text := n.scriptText("test")
+	p.Test = ownTest(steps, ciSetting(text)+manager+" run test", text)
+}
+
+var (
+	onlyNode = lazyregexp.New(`^node( --test)?( [\w./*][\w./*-]*)*$`)
+	// notForTests matches the paths of scripts that no test loads.
+	notForTests = lazyregexp.New(`^(bench(marks?)?|examples?|docs?)/|^[^/]*\.config\.`)
+)
+
+// testsNeedPackages reports whether the tests may need other packages. They do not if node alone runs them, and the
+// packages serve only other tools, such as formatters and benchmarks.
+func (n *nodeProject) testsNeedPackages() bool {
+	if len(n.Dependencies) > 0 || !onlyNode.MatchString(n.Scripts["test"]) || n.Scripts["build"]+n.Scripts["pretest"]+n.Scripts["posttest"] != "" {
+		return true
+	}
+	quoted := lazyregexp.New(`["'](@[\w.-]+/)?[\w.-]+`)
+	return n.search(".", func(name string) bool { return hasEnding(name, ".js", ".mjs", ".cjs", ".ts") }, func(name string, head []byte) bool {
+		return !notForTests.MatchString(name) && slices.ContainsFunc(quoted.FindAll(head, -1), func(text []byte) bool { return n.DevDependencies[string(text[1:])] != nil })
+	})
+}
+
+// scriptText returns a script of package.json, and the scripts that it names.
+func (n *nodeProject) scriptText(script string) string {
+	text := n.Scripts[script]
 	for _, name := range sortedKeys(n.Scripts) {
-		if name != "test" && slices.Contains(strings.Fields(script), name) {
+		if name != script && slices.Contains(strings.Fields(n.Scripts[script]), name) {
 			text += "\n" + n.Scripts[name]
 		}
 	}
-	command := manager + " run test"
-	if strings.Contains(text, "react-scripts") { // it would wait for changes
-		command = "CI=true " + command
+	return text
+}
+
+// ciSetting returns the variable that a script of tests needs before its command, or "".
+func ciSetting(script string) string {
+	if strings.Contains(script, "react-scripts") { // it would wait for changes
+		return "CI=true "
 	}
-	p.Test = ownTest(steps, command, text)
+	return ""
 }
 
 // javaTestDirs returns those of the modules' directories that have sources of tests.
 func (t *tree) javaTestDirs(modules []string) []string {
-	anything := regexp.MustCompile("")
+	anything := lazyregexp.New("")
 	return slices.DeleteFunc(modules, func(dir string) bool {
 		return !t.contains(path.Join(dir, "src/test"), anything, ".java", ".kt", ".groovy", ".scala")
 	})
@@ -297,8 +317,8 @@ func (m *makefile) setTest(p *Project, file string, steps ...string) {
 
 var (
 	// conditional matches the start of a part of a Makefile that make may leave out.
-	conditional = regexp.MustCompile(`(?m)^ *ifn?(eq|def)\b`)
-	compiles    = regexp.MustCompile(`^(\$[({](CC|CXX|LD|LINK[.\w]*)[)}]|gcc|cc|clang|[gc]\+\+|clang\+\+)\s[^;&|]*$`)
+	conditional = lazyregexp.New(`(?m)^ *ifn?(eq|def)\b`)
+	compiles    = lazyregexp.New(`^(\$[({](CC|CXX|LD|LINK[.\w]*)[)}]|gcc|cc|clang|[gc]\+\+|clang\+\+)\s[^;&|]*$`)
 )
 
 // onlyCompiles reports whether a target's recipe compiles a program, and does not run it.
@@ -322,16 +342,16 @@ func (m *makefile) recipesOf(target string, seen map[string]bool) string {
 	}
 	seen[target] = true
 	text := m.expandRecipe(target, r)
-	for _, need := range strings.Fields(m.expand(strings.Join(r.needs, " "))) {
+	for need := range strings.FieldsSeq(m.expand(strings.Join(r.needs, " "))) {
 		text += "\n" + m.recipesOf(need, seen)
 	}
 	return text
 }
 
 var (
-	automakeTests = regexp.MustCompile(`(?m)^\s*TESTS\s*\+?=[ \t]*[^\s#]`)
-	automakeOwn   = regexp.MustCompile(`(?m)^check(-local)?\s*:`)
-	enableOption  = regexp.MustCompile(`AC_ARG_ENABLE\(\s*\[?([\w-]+)`)
+	automakeTests = lazyregexp.New(`(?m)^\s*TESTS\s*\+?=[ \t]*[^\s#]`)
+	automakeOwn   = lazyregexp.New(`(?m)^check(-local)?\s*:`)
+	enableOption  = lazyregexp.New(`AC_ARG_ENABLE\(\s*\[?([\w-]+)`)
 )
 
 // setAutomakeTest sets a Test that runs make check. prepare lists the steps before ./configure.
@@ -354,7 +374,7 @@ func (t *tree) setAutomakeTest(p *Project, prepare []string) {
 	}
 }
 
-var stopsAtFailure = regexp.MustCompile(`^#!.* -[a-z]*e`)
+var stopsAtFailure = lazyregexp.New(`^#!.* -[a-z]*e`)
 
 // setScriptTest sets a Test that runs the project's build.sh, and then its script for tests.
 func (t *tree) setScriptTest(p *Project) {

@@ -35,6 +35,14 @@ var runners = map[string]struct {
 		"package.json": `{"name": "app", "version": "1.0.0", "scripts": {"test": "node --test"}}`,
 		"test/a.js":    "require('node:test')('sums', () => require('node:assert').equal(1 + 1, 2))\n",
 	}, "test/a.js", "", true},
+	"a member of an npm workspace": {map[string]string{
+		"package.json": `{"private": true, "workspaces": ["a", "b"]}`,
+		"package-lock.json": `{"lockfileVersion": 3, "packages": {"": {"workspaces": ["a", "b"]}, "a": {}, "b": {},
+			"node_modules/a": {"resolved": "a", "link": true}, "node_modules/b": {"resolved": "b", "link": true}}}`,
+		"a/package.json": `{"name": "a", "scripts": {"test": "node --test"}}`,
+		"a/test/a.js":    "require('node:test')('sums', () => require('node:assert').equal(1 + 1, 2))\n",
+		"b/package.json": `{"name": "b", "scripts": {"test": "node -e 0"}}`,
+	}, "a/test/a.js", "", true},
 	"unittest": {map[string]string{
 		"setup.py":        "import setuptools\nsetuptools.setup(name='app', version='1', package_dir={'': 'src'}, py_modules=['app'])\n",
 		"src/app.py":      "two = 2\n",

@@ -6,11 +6,11 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -18,10 +18,13 @@ import (
 // can simply ask for many files that may not exist.
 type tree struct {
 	files fs.FS
-	dirs  int // searched so far
+	dir   string // of files in the repository. A job gets the whole repository
+	dirs  int    // searched so far
 	// everywhere lets walk enter the directories that build tools do not search, because a script may lie there.
 	everywhere bool
-	err        error
+	// indexes are the addresses from which the files that were read take Python packages.
+	indexes []string
+	err     error
 }
 
 func (t *tree) fail(format string, args ...any) {
@@ -136,7 +139,7 @@ func (t *tree) enters(name string) bool {
 }
 
 // fileName matches a file name that needs no quotes in a shell, and that release hosting sites do not rename.
-var fileName = regexp.MustCompile(`^\w[\w.+-]{0,99}$`)
+var fileName = lazyregexp.New(`^\w[\w.+-]{0,99}$`)
 
 // isSafePath reports whether a name from a project's file is safe to use in a command line and as a path. It must be a short
 // relative path of printable characters that does not look like an option.

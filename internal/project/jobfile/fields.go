@@ -1,9 +1,10 @@
 package jobfile
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // shape is the type of a field's value in gavel.toml, such as a single value or a list of paths.
@@ -32,7 +33,7 @@ var fields = []field{
 }
 
 // ownKeys are the keys of a job that do not correspond to a flag of gavel submit.
-var ownKeys = []string{"command", "dir", "needs", "matrix", "exclude", "manual"}
+var ownKeys = []string{"command", "dir", "needs", "matrix", "exclude", "manual", "own-version"}
 
 // alsoCalled maps key names that other CI systems use to the equivalent keys of gavel.toml.
 var alsoCalled = map[string]string{
@@ -57,7 +58,7 @@ func Flags() (flags []string) {
 	return flags
 }
 
-var flagInText = regexp.MustCompile("`[^`]*`|\"[^\"]*\"|gavel [a-z]+ --|--[a-z][a-z-]*")
+var flagInText = lazyregexp.New("`[^`]*`|\"[^\"]*\"|gavel [a-z]+ --|--[a-z][a-z-]*")
 
 // SpellFields replaces the flags in a message with the corresponding keys of gavel.toml, such as "timeout" for
 // --timeout. It leaves quoted text and commands unchanged. It is only for display, and is needed because released

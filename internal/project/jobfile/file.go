@@ -45,6 +45,8 @@ type Job struct {
 	Options []Option
 	Needs   []*Job // whose outputs it gets
 	Manual  bool   // it runs only if it is named or needed
+	// OwnVersion says that a release may publish the job's packages although their versions are not the tag's.
+	OwnVersion bool
 	// Inputs selects the files of Dir that the job gets, and is nil for all. NoGit leaves out everything that names the
 	// commit. A release ignores both.
 	Inputs *ignore.Selection

@@ -1,10 +1,11 @@
 package jobfile
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // combination has one value for each variable of a matrix, in the file's order.
@@ -100,7 +101,7 @@ func (c combination) name(job string) string {
 }
 
 // placeholder matches {matrix.NAME}, and similar spellings from other CI systems, such as ${{ matrix.NAME }}.
-var placeholder = regexp.MustCompile(`\$?\{\{? *matrix\.([\w-]*) *\}\}?`)
+var placeholder = lazyregexp.New(`\$?\{\{? *matrix\.([\w-]*) *\}\}?`)
 
 // fill replaces each {matrix.NAME} in the text of a field.
 func (c combination) fill(at place, text string) (_ string, err error) {

@@ -4,19 +4,20 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
-	nameField  = regexp.MustCompile(`\{[^{}]*\}`)
+	nameField  = lazyregexp.New(`\{[^{}]*\}`)
 	nameFields = []string{"{name}", "{stem}", "{ext}", "{path}", "{job}", "{tag}"}
 	// unsafeInName matches the characters that the release pages of GitHub and GitLab change or refuse in a file name.
-	unsafeInName = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
+	unsafeInName = lazyregexp.New(`[^A-Za-z0-9._+-]+`)
 	// extension matches a file name's extension, including the .tar of a compressed archive. It does not match the end of a
 	// version such as 1.2.
-	extension = regexp.MustCompile(`(\.tar)?\.[A-Za-z][A-Za-z0-9]*$`)
+	extension = lazyregexp.New(`(\.tar)?\.[A-Za-z][A-Za-z0-9]*$`)
 )
 
 // checkNames refuses a pattern with an unknown field, or with a directory.

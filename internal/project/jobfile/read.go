@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
-	jobName      = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
-	drive        = regexp.MustCompile(`^[A-Za-z]:`)
+	jobName      = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
+	drive        = lazyregexp.New(`^[A-Za-z]:`)
 	shellCommand = []string{"sh", "-ec"}
 )
 
@@ -167,6 +168,11 @@ func (r *reader) job(table *value) (j *Job, err error) {
 	if v := table.byKey["dir"]; v != nil {
 		j.dirAt = v.place
 		if j.Dir, err = r.path(v); err != nil {
+			return nil, err
+		}
+	}
+	if v := table.byKey["own-version"]; v != nil {
+		if j.OwnVersion, err = v.boolean(); err != nil {
 			return nil, err
 		}
 	}

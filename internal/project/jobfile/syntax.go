@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +11,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -63,23 +63,23 @@ func parse(raw []byte) (*value, error) {
 
 // mistakes matches common kinds of lines that are not valid TOML, each with an explanation for the user.
 var mistakes = []struct {
-	line  *regexp.Regexp
+	line  *lazyregexp.Regexp
 	cause string
 }{
-	{regexp.MustCompile(`^(<{7}|={7}|>{7})`), "git has marked a conflict here: resolve it"},
-	{regexp.MustCompile("^\\s*```"), "this is Markdown around the text: remove the line"},
-	{regexp.MustCompile(`(?i)^\s*<(!doctype|html)`), "this is a web page: save the raw file"},
-	{regexp.MustCompile(`^[^"']*[“”‘’„]|[“”‘’„][\],]*$`), `it has curly quotes, which some editors make: type " instead`},
-	{regexp.MustCompile(`^[^"']*[\x{a0}\x{2000}-\x{200d}\x{202f}\x{3000}\x{feff}]`), "it has a special blank, perhaps from a web page: type the line again"},
-	{regexp.MustCompile(`^\s*(//|;)`), "comments begin with #"},
-	{regexp.MustCompile(`^\s*[\w-]+\s*:`), "this looks like YAML: write KEY = VALUE"},
-	{regexp.MustCompile(`^\s*"(.*""|\[.*\]"$)`), "a spreadsheet has put quotes around it: save it with a text editor"},
-	{regexp.MustCompile(`=\s*\[?\s*(True|False|TRUE|FALSE|yes|no)$`), "write true or false"},
-	{regexp.MustCompile(`^[^"']*=\s*\[?\s*([A-Za-z./~$]|[\d.]+[A-Za-z%])[^"']*$`), `text needs quotes, as in "4GiB" or "make all"`},
-	{regexp.MustCompile(`"[^"]*\\[^"\\nt]`), `a backslash between " begins an escape: write / in paths, and put other text between ' instead`},
+	{lazyregexp.New(`^(<{7}|={7}|>{7})`), "git has marked a conflict here: resolve it"},
+	{lazyregexp.New("^\\s*```"), "this is Markdown around the text: remove the line"},
+	{lazyregexp.New(`(?i)^\s*<(!doctype|html)`), "this is a web page: save the raw file"},
+	{lazyregexp.New(`^[^"']*[“”‘’„]|[“”‘’„][\],]*$`), `it has curly quotes, which some editors make: type " instead`},
+	{lazyregexp.New(`^[^"']*[\x{a0}\x{2000}-\x{200d}\x{202f}\x{3000}\x{feff}]`), "it has a special blank, perhaps from a web page: type the line again"},
+	{lazyregexp.New(`^\s*(//|;)`), "comments begin with #"},
+	{lazyregexp.New(`^\s*[\w-]+\s*:`), "this looks like YAML: write KEY = VALUE"},
+	{lazyregexp.New(`^\s*"(.*""|\[.*\]"$)`), "a spreadsheet has put quotes around it: save it with a text editor"},
+	{lazyregexp.New(`=\s*\[?\s*(True|False|TRUE|FALSE|yes|no)$`), "write true or false"},
+	{lazyregexp.New(`^[^"']*=\s*\[?\s*([A-Za-z./~$]|[\d.]+[A-Za-z%])[^"']*$`), `text needs quotes, as in "4GiB" or "make all"`},
+	{lazyregexp.New(`"[^"]*\\[^"\\nt]`), `a backslash between " begins an escape: write / in paths, and put other text between ' instead`},
 }
 
-var keyOfLine = regexp.MustCompile(`^\s*([\w.-]{1,100})\s*=`)
+var keyOfLine = lazyregexp.New(`^\s*([\w.-]{1,100})\s*=`)
 
 // explain adds the line and the field to an error of the TOML library. If the line shows a common mistake, it also
 // replaces the message with an explanation.

@@ -2,20 +2,23 @@ package jobfile
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Draft is a job as the file has it, before its matrix is expanded.
 type Draft struct {
-	Name    string
-	Command []string
-	Options []Option
-	Needs   []string
-	Manual  bool
-	NoGit   bool // the job needs no commit
+	Name       string
+	Command    []string
+	Options    []Option
+	Needs      []string
+	Manual     bool
+	NoGit      bool     // the job needs no commit
+	OwnVersion bool     // see Job
+	Comments   []string // lines that stand above the job
 	// Variables are the names of the variables in the job's matrix. Values[i] lists the values of Variables[i].
 	//
 	// Each entry of Exclude describes combinations that are left out. It has one value for each of the first few variables,
@@ -36,6 +39,9 @@ func (d *Draft) head() (text string) {
 	}
 	if d.NoGit {
 		text += gitKey + " = false\n"
+	}
+	if d.OwnVersion {
+		text += "own-version = true\n"
 	}
 	var lists, tables []string
 	for i, name := range d.Variables {
@@ -85,7 +91,11 @@ func Write(jobs ...*Draft) ([]byte, error) {
 		text += "\n[defaults]\n" + defaults.String()
 	}
 	for i, j := range jobs {
-		text += fmt.Sprintf("\n[jobs.%s]\n%scommand = %s\n%s", j.Name, j.head(), commandValue(j.Command), tables[i])
+		text += "\n"
+		for _, comment := range j.Comments {
+			text += "# " + strings.Join(strings.FieldsFunc(strings.ToValidUTF8(comment, "?"), unicode.IsControl), " ") + "\n"
+		}
+		text += fmt.Sprintf("[jobs.%s]\n%scommand = %s\n%s", j.Name, j.head(), commandValue(j.Command), tables[i])
 	}
 	_, err := Read([]byte(text))
 	return []byte(text), err
@@ -123,7 +133,7 @@ func (f field) line(values []string) string {
 	return f.key + " = " + text + "\n"
 }
 
-var plainWord = regexp.MustCompile(`^[\w./,:=+@%-]+$`)
+var plainWord = lazyregexp.New(`^[\w./,:=+@%-]+$`)
 
 // commandValue writes a command as a line for the shell if that means the same, and else as a list.
 func commandValue(command []string) string {
@@ -135,6 +145,9 @@ func commandValue(command []string) string {
 	}
 	return quoteList(command)
 }
+
+// Line returns the line of gavel.toml that gives a key a list of strings.
+func Line(key string, values []string) string { return key + " = " + quoteList(values) }
 
 func quoteList(values []string) string {
 	quoted := make([]string, len(values))

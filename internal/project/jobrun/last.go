@@ -21,7 +21,7 @@ const lastDir = "jobs"
 // Last is the newest build that any run has submitted or reused for a job.
 type Last struct {
 	Build [32]byte
-	// Run is the invocation id of the run. The farm knows this id only after the run has ended.
+	// Run is the invocation id of the run.
 	Run string
 	// Date is when the run got the build. LastBuilds.Write ignores it.
 	Date time.Time

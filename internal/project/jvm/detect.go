@@ -4,12 +4,12 @@ import (
 	"context"
 	"io"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/lazyregexp"
 )
 
 // These constants limit how many scripts are read, and how much of each, so that a report is made quickly.
@@ -42,9 +42,9 @@ var (
 	makefiles    = []string{"GNUmakefile", "makefile", "Makefile"}
 	javaSuffixes = []string{".java", ".jar", ".class", ".kt", ".scala", ".groovy", ".clj", ".gradle", ".kts"}
 
-	word    = regexp.MustCompile(`[\w.+/-]+`)
-	comment = regexp.MustCompile(`(?m)^\s*#.*`)
-	printed = regexp.MustCompile(`\bjava\.lang\.\w|\.java:\d|Picked up \w*JAVA|OpenJDK|^> Task :|^\[INFO\] `)
+	word    = lazyregexp.New(`[\w.+/-]+`)
+	comment = lazyregexp.New(`(?m)^\s*#.*`)
+	printed = lazyregexp.New(`\bjava\.lang\.\w|\.java:\d|Picked up \w*JAVA|OpenJDK|^> Task :|^\[INFO\] `)
 )
 
 // guessJVM guesses which JVM a command starts. It follows the command into the scripts and Makefiles that it names.

@@ -6,12 +6,12 @@ package jvm
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"gavel/api/action"
+	"gavel/internal/base/lazyregexp"
 )
 
 // Flag returns the option that tells a JVM its memory limit.
@@ -68,8 +68,8 @@ func heapAdvice(f Failure, told int64) string {
 }
 
 var (
-	heapFull = regexp.MustCompile(`Java heap space|GC overhead limit exceeded`)
-	maxRAM   = regexp.MustCompile(`-XX:MaxRAM=(\d{1,15})([kKmMgG]?)\b`)
+	heapFull = lazyregexp.New(`Java heap space|GC overhead limit exceeded`)
+	maxRAM   = lazyregexp.New(`-XX:MaxRAM=(\d{1,15})([kKmMgG]?)\b`)
 )
 
 // maxRAMBytes returns the last value of -XX:MaxRAM in an action's environment and command, or 0.

@@ -2,9 +2,10 @@ package safegitconfig
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // needed lists the git variables that a build may need: those that decide whether git can read a repository, and how
@@ -26,10 +27,10 @@ var neededURLs = []string{"remote.*.url", "submodule.*.url", "branch.*.remote", 
 var (
 	// lfs matches the filter values that git lfs install writes. Other filters are arbitrary commands, which may contain
 	// secrets.
-	lfs = regexp.MustCompile(`^(?:true|git-lfs (?:clean|smudge|filter-process)(?: --skip| --| %f)*)$`)
+	lfs = lazyregexp.New(`^(?:true|git-lfs (?:clean|smudge|filter-process)(?: --skip| --| %f)*)$`)
 
-	withScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*://)([^/?#]*@)?((?:[\w.-]*|\[[0-9A-Fa-f:]+\])(?::\d+)?(?:/[^@?#]*)?)(?:[?#][^@]*)?$`)
-	likeSCP    = regexp.MustCompile(`^()([^/]*@)?([\w.-]+:[^:@?#]*)$`)
+	withScheme = lazyregexp.New(`^([A-Za-z][A-Za-z0-9+]*://)([^/?#]*@)?((?:[\w.-]*|\[[0-9A-Fa-f:]+\])(?::\d+)?(?:/[^@?#]*)?)(?:[?#][^@]*)?$`)
+	likeSCP    = lazyregexp.New(`^()([^/]*@)?([\w.-]+:[^:@?#]*)$`)
 	escaped    = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 )
 

@@ -5,11 +5,11 @@ package safegitconfig
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/go-git/gcfg/v2"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 )
 
@@ -25,7 +25,7 @@ func (s Setting) name() string {
 }
 
 // header matches the header of a section at the beginning of a line.
-var header = regexp.MustCompile(`^\s*\[[^\]"]*(?:"(?:\\.|[^"\\])*")?\]`)
+var header = lazyregexp.New(`^\s*\[[^\]"]*(?:"(?:\\.|[^"\\])*")?\]`)
 
 // Parse returns the settings of a git configuration file, in order. It accepts the encodings and line ends that editors
 // produce.
@@ -69,7 +69,7 @@ func (s Setting) Included() (file string, always bool) {
 	return "", false
 }
 
-var pathLine = regexp.MustCompile(`(?i)\bpath\s*=\s*"?([^"#;\r\n]*[^"#;\s])`)
+var pathLine = lazyregexp.New(`(?i)\bpath\s*=\s*"?([^"#;\r\n]*[^"#;\s])`)
 
 // PossibleIncludes returns the include settings that a file may contain. It is a fallback for files that Parse rejects.
 func PossibleIncludes(content []byte) (all []Setting) {
@@ -79,7 +79,7 @@ func PossibleIncludes(content []byte) (all []Setting) {
 	return all
 }
 
-var storeFile = regexp.MustCompile(`\bstore\b.*--file[= ]\s*(?:"([^"]+)"|'([^']+)'|(\S+))`)
+var storeFile = lazyregexp.New(`\bstore\b.*--file[= ]\s*(?:"([^"]+)"|'([^']+)'|(\S+))`)
 
 // SecretFile returns the file from which s makes git read credentials, or "".
 func (s Setting) SecretFile() string {

@@ -2,9 +2,10 @@ package safegitconfig
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // Finding is the result of searching a text for credentials.
@@ -20,10 +21,10 @@ const (
 const minTokenBytes = 20
 
 var (
-	userInURL = regexp.MustCompile(`([A-Za-z0-9+]+)://([^/\s@]+|[^/\s@:]*:[^\s@\d][^\s@]*)@`)
-	inText    = regexp.MustCompile(`(?i)extraheader\s*=[ \t]*[^\s"]|[?&]\w*token=[^\s$]`)
-	secretKey = regexp.MustCompile(`pass(?:word|wd|phrase)?$|token$|secret$`)
-	inHelper  = regexp.MustCompile(`(?i)password=["']?[^\s"'$%]`)
+	userInURL = lazyregexp.New(`([A-Za-z0-9+]+)://([^/\s@]+|[^/\s@:]*:[^\s@\d][^\s@]*)@`)
+	inText    = lazyregexp.New(`(?i)extraheader\s*=[ \t]*[^\s"]|[?&]\w*token=[^\s$]`)
+	secretKey = lazyregexp.New(`pass(?:word|wd|phrase)?$|token$|secret$`)
+	inHelper  = lazyregexp.New(`(?i)password=["']?[^\s"'$%]`)
 )
 
 // InText looks for credentials in a URL, or in a text that Parse does not understand.
@@ -68,7 +69,7 @@ func In(content []byte) Finding {
 }
 
 // named matches the paths that git, its tools and CI systems use for configuration files and credential stores.
-var named = regexp.MustCompile(`(?i)(?:^|/)(?:\.?git/(?:config|credentials)|\.(?:gitconfig|gitmodules|git-credentials)[^/]*|` +
+var named = lazyregexp.New(`(?i)(?:^|/)(?:\.?git/(?:config|credentials)|\.(?:gitconfig|gitmodules|git-credentials)[^/]*|` +
 	`[^/]+\.gitconfig|git-credentials(?:-[^/]*\.config)?|\.lfsconfig|\.gitlab-runner\.ext\.conf)$`)
 
 // Named reports whether a file's path is a usual name of a git configuration or credential store.
@@ -82,10 +83,10 @@ func Named(file string) bool {
 
 var (
 	// onlyGit matches lines that occur in git's configuration files, but not in the INI files of other programs.
-	onlyGit = regexp.MustCompile(`(?im)^\s*\[(?:credential|(?:http|credential|includeif|remote|url|branch|submodule)\s+".*")\]|\bextraheader\s*=`)
+	onlyGit = lazyregexp.New(`(?im)^\s*\[(?:credential|(?:http|credential|includeif|remote|url|branch|submodule)\s+".*")\]|\bextraheader\s*=`)
 	// firstSection matches a section header that can begin a git configuration. It does not match a Markdown link.
-	firstSection = regexp.MustCompile(`^\[[\w.-]+(?:\s+".*")?\]\s*(?:$|[#;]|[A-Za-z][\w-]*\s*(?:=|$))`)
-	store        = regexp.MustCompile(`^(?:https?://[^\s/:]*:[^\s/]+@\S+\s*)+$`)
+	firstSection = lazyregexp.New(`^\[[\w.-]+(?:\s+".*")?\]\s*(?:$|[#;]|[A-Za-z][\w-]*\s*(?:=|$))`)
+	store        = lazyregexp.New(`^(?:https?://[^\s/:]*:[^\s/]+@\S+\s*)+$`)
 )
 
 // Resembles reports whether the beginning of a file looks like a git configuration or a credential store, whatever the

@@ -4,19 +4,19 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/farmdir"
 )
 
 var (
 	// gitHead matches the content of a git directory's HEAD.
-	gitHead = regexp.MustCompile(`^(?:ref:\s*refs/\S+|[0-9a-f]{40,64})\s*$`)
+	gitHead = lazyregexp.New(`^(?:ref:\s*refs/\S+|[0-9a-f]{40,64})\s*$`)
 	// gitData matches the files of a git directory that hold its history, its references and the state of its work tree.
 	// Git writes no URL into them.
-	gitData = regexp.MustCompile(`^(?:(?:ORIG_|MERGE_|CHERRY_PICK_|REVERT_|REBASE_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|` +
+	gitData = lazyregexp.New(`^(?:(?:ORIG_|MERGE_|CHERRY_PICK_|REVERT_|REBASE_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|` +
 		`(?:objects|refs|reftable|lfs/objects|annex/objects)(?:/.*)?|info|info/(?:exclude|attributes|sparse-checkout|grafts)|modules)$`)
 )
 

@@ -13,6 +13,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
 	"gavel/internal/project/safegitconfig"
@@ -261,7 +262,7 @@ func (g *gitFiles) committed(p string, content []byte) bool {
 
 func (s *selection) makeTemporary() (err error) {
 	if s.temporary == "" {
-		s.temporary, err = os.MkdirTemp("", "gavel-git-")
+		s.temporary, err = atomicdir.Scratch("gavel-git")
 	}
 	return err
 }

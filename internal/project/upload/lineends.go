@@ -6,9 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"gavel/cas/tree"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/verify/gitsource"
@@ -62,7 +62,7 @@ func (s *selection) undoCheckoutFilters(ctx context.Context, commit string, entr
 }
 
 // expandedID matches the text to which git expands $Id$ if the attribute ident is set.
-var expandedID = regexp.MustCompile(`\$Id: [^$\n]*\$`)
+var expandedID = lazyregexp.New(`\$Id: [^$\n]*\$`)
 
 // asCommitted undoes the conversions that git applied to a file's content at checkout. It returns nil if no combination
 // of conversions gives the content with the blob id `id`.

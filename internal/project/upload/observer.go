@@ -14,6 +14,9 @@ type Observer struct {
 	// Moving is called with the progress of an upload or a download of dir. verb is "uploading" or "downloading", and is
 	// empty when the transfer has ended.
 	Moving func(verb, dir string, p tree.Progress)
+	// LeftLinks is called with the links that are not uploaded, because they lead out of the directory. If it is nil, Say
+	// gets a message about them.
+	LeftLinks func(links []tree.Entry)
 }
 
 func (o *Observer) Tell(format string, args ...any) {

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/cas/tree"
+	"gavel/internal/base/lazyregexp"
 	"gavel/sandbox"
 )
 
@@ -148,7 +148,7 @@ func (m *madeDirs) scanText(from, text string) {
 
 // madeInCode matches calls that create a directory, such as os.mkdir("dist"), fs.mkdirSync('dist') and
 // Path("dist").mkdir().
-var madeInCode = regexp.MustCompile(`(?:(?:mkdir(?:Sync)?|makedirs)\(\s*['"]([^'"\n]+)['"]|\(\s*['"]([^'"\n]+)['"]\s*\)\.mkdir\()`)
+var madeInCode = lazyregexp.New(`(?:(?:mkdir(?:Sync)?|makedirs)\(\s*['"]([^'"\n]+)['"]|\(\s*['"]([^'"\n]+)['"]\s*\)\.mkdir\()`)
 
 // madeBy lists the directories that a script makes itself, with mkdir, or by copying, moving
 // or linking something to a new name.

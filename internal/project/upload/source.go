@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/display/words"
 	"gavel/internal/project/safegitconfig"
@@ -83,7 +83,7 @@ func (o *Inputs) commitSelection(c *gitcheckout.Checkout, kept []string) *select
 // restoreCommitted replaces the files that git converted at checkout by their committed text. It returns an error if the
 // directory differs from the commit in any other way.
 func (o *Inputs) restoreCommitted(ctx context.Context, commit string, want cas.Digest, entries []tree.Entry, before *selection, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
-	dir, err := os.MkdirTemp("", "gavel-source-")
+	dir, err := atomicdir.Scratch("gavel-source")
 	if err != nil {
 		return nil, nil, refusal.Unsubmitted(fmt.Errorf("--source: %w", err))
 	}

@@ -41,6 +41,16 @@ func (s *selection) checkSymlink(p string) (out bool) {
 	return true
 }
 
+// takeLinks returns the links that were left out, with their targets. reportExcluded no longer names them.
+func (s *selection) takeLinks() (links []tree.Entry) {
+	for _, p := range slices.Sorted(slices.Values(s.links)) {
+		target, _ := os.Readlink(filepath.Join(s.dir, filepath.FromSlash(p))) // checkSymlink has read it
+		links = append(links, tree.Entry{Path: p, Type: tree.Symlink, Target: filepath.ToSlash(target)})
+	}
+	s.links = nil
+	return links
+}
+
 // relativeTarget returns a symlink's target as a relative path. ok is false if the target is outside the uploaded directory.
 func (s *selection) relativeTarget(p, target string) (relative string, ok bool) {
 	if s.findTop() != nil {

@@ -97,6 +97,9 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader) (totals tree.To
 		o.Listed(entries)
 	}
 	o.Moved("", "", tree.Progress{})
+	if o.LeftLinks != nil && len(s.links) > 0 {
+		o.LeftLinks(s.takeLinks())
+	}
 	s.reportExcluded(o.Tell)
 	o.stayedHome = s.sendable()
 	if s.byGit {

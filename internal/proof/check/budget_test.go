@@ -13,6 +13,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/testkit/longtest"
 )
 
 // repeated returns a directory whose levels each name the one below so many times.
@@ -31,6 +32,7 @@ func repeated(blobs lineage.Blobs, leaf []byte, widths ...int) cas.Digest {
 
 // A proof of 14 kB took 2 GiB before its signatures were looked at, and a padded directory was parsed at each of its paths.
 func TestASmallProofCostsLittle(t *testing.T) {
+	longtest.Slow(t)
 	file := must(proto.Marshal(&repb.Directory{Files: []*repb.FileNode{{Name: "f", Digest: cas.Of([]byte("x")).Proto()}}}))
 	for name, leaf := range map[string][]byte{"wide": file, "padded": bytes.Repeat([]byte{0x20, 0}, 1<<20)} {
 		f := newFarm(t)

@@ -39,13 +39,14 @@ func (c claim) shown() string {
 // jobBook has the jobs of a commit.
 type jobBook struct {
 	*Checkout
-	files   map[string][]*commitJob // by path; nil for a file that cannot be read
-	jobs    map[*jobfile.Job]*commitJob
-	derived map[string]*derivation // the cache of derive
+	files    map[string][]*commitJob // by path; nil for a file that cannot be read
+	jobs     map[*jobfile.Job]*commitJob
+	derived  map[string]*derivation // the cache of derive
+	contents map[string][]byte      // the cache of directoryOf, by path in the commit
 }
 
 func newJobBook(c *Checkout) *jobBook {
-	return &jobBook{Checkout: c, files: map[string][]*commitJob{}, jobs: map[*jobfile.Job]*commitJob{}, derived: map[string]*derivation{}}
+	return &jobBook{Checkout: c, files: map[string][]*commitJob{}, jobs: map[*jobfile.Job]*commitJob{}, derived: map[string]*derivation{}, contents: map[string][]byte{}}
 }
 
 // projectOf returns the directory to which the paths in a file of jobs are relative. It is empty or ends in a slash.

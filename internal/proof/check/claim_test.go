@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gavel/api/action"
+	"gavel/cas"
 	"gavel/internal/base/packagelocks"
 	"gavel/internal/base/pipefail"
 	"gavel/verify/attest"
@@ -228,19 +229,22 @@ func TestAnImagesVariablesAreComparedByItsConfiguration(t *testing.T) {
 
 // Any account could replace a job's sources through the files that a build copies from its packages.
 func TestPackagesCannotReplaceAJobsSources(t *testing.T) {
-	checkout, _ := checkoutWithJobs(selectingJob, files{"src/a.c": "a", "go.sum": "sums"})
 	const caveat = "verified, but its packages are the requester's"
-	for _, c := range []struct{ file, variable, want string }{
-		{"go/module.zip", "GOTOOLCHAIN=local", "verified"},
-		{"go/module.zip", "GOTOOLCHAIN=go1.99.0", caveat},
-		{"cargo/config.toml", "CARGO_HOME=/build/deps/cargo", caveat},
-		{"project/.npmrc", "GOTOOLCHAIN=local", caveat},
-		{"project/src/a.c", "GOTOOLCHAIN=local", "NOT verified"},
-		{"project/GNUmakefile", "GOTOOLCHAIN=local", "NOT verified"},
+	for _, c := range []struct{ lock, file, variable, want string }{
+		{"go.sum", "go/module.zip", "GOTOOLCHAIN=local", "verified"},
+		{"go.sum", "go/module.zip", "GOTOOLCHAIN=go1.99.0", "NOT verified"},
+		{"go.sum", "cargo/config.toml", "CARGO_HOME=/build/deps/cargo", "NOT verified"},
+		{"go.sum", "project/.npmrc", "GOTOOLCHAIN=local", "NOT verified"},
+		{"Cargo.lock", "cargo/config.toml", "CARGO_HOME=/build/deps/cargo", caveat},
+		{"Cargo.lock", "cargo/config.toml", "GOTOOLCHAIN=local", caveat},
+		{"Cargo.lock", "project/.npmrc", "GOTOOLCHAIN=local", caveat},
+		{"Cargo.lock", "project/src/a.c", "GOTOOLCHAIN=local", "NOT verified"},
+		{"Cargo.lock", "project/GNUmakefile", "GOTOOLCHAIN=local", "NOT verified"},
 	} {
+		checkout, _ := checkoutWithJobs(selectingJob, files{"src/a.c": "a", c.lock: "sums"})
 		f := newFarm(t)
 		packages := (&task{In: files{c.file: "chosen"}, Out: files{"x": "x"}}).Action(f.Blobs).InputRoot
-		in := files{"src/src/a.c": "a", "src/go.sum": "sums", "deps/" + c.file: "chosen"}
+		in := files{"src/src/a.c": "a", "src/" + c.lock: "sums", "deps/" + c.file: "chosen"}
 		f.Alone(twice, task{In: in, Out: files{"app": "app"}, Change: func(a *action.Action) {
 			asRun("CC=gcc", "GAVEL_JOB_LIMITS=git,inputs", c.variable)(a)
 			a.WorkDir, a.DependencyRoot = attest.SourceDir, packages
@@ -252,6 +256,78 @@ func TestPackagesCannotReplaceAJobsSources(t *testing.T) {
 		if r.Headline() != c.want {
 			t.Errorf("%s with %s: want %q:\n%s", c.file, c.variable, c.want, r.Brief("app"))
 		}
+	}
+}
+
+// A step without the packages of its job's lock file, or with those of another one, passed with status 0.
+func TestAStepNeedsThePackagesOfItsJobsLockFile(t *testing.T) {
+	const (
+		named    = "lock = ['requirements.txt']\n"
+		download = "fetch = ['https://example.org/f=sha256:%x']\n"
+		without  = `it ran without the packages that "requirements.txt" pins`
+	)
+	pinned := fmt.Sprintf("a==1 --hash=sha256:%x\n", sum("wheel"))
+	marked := strings.Replace(pinned, " ", " ; os_name == 'nt' ", 1)
+	for name, c := range map[string]struct {
+		fields, program, lock, wheel string
+		fetches, lacksLock           bool
+		want                         string // in the failure; without it the file passes with the caveat
+	}{
+		"the named lock's package":        {fields: named, program: "make", lock: pinned, wheel: "wheel"},
+		"the found lock's package":        {program: "pip", lock: pinned, wheel: "wheel"},
+		"a package and a download":        {fields: named, program: "make", lock: pinned, wheel: "wheel", fetches: true},
+		"none of a named lock":            {fields: named, program: "make", lock: pinned, want: without},
+		"none of a found lock":            {program: "pip", lock: pinned, want: without},
+		"not even the found lock":         {program: "pip", lock: pinned, lacksLock: true, want: without},
+		"only a download":                 {fields: named, program: "make", lock: pinned, fetches: true, want: without},
+		"another package":                 {fields: named, program: "make", lock: pinned, wheel: "other", want: "which no lock file of the job pins"},
+		"a package of an unused lock":     {program: "make", lock: pinned, wheel: "wheel", want: "the job has no lock file for that"},
+		"none for this platform":          {program: "pip", lock: marked},
+		"a download, none for a platform": {fields: named, program: "make", lock: marked, fetches: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			jobs, sources := replaceOnce(t, selectingJob, "make", c.program)+c.fields, files{"src/a.c": "a"}
+			if !c.lacksLock {
+				sources["requirements.txt"] = c.lock
+			}
+			var listed []attest.Dependency
+			if c.fetches {
+				jobs += fmt.Sprintf(download, sum("fetched"))
+				sources["f"] = "fetched"
+				url := packagelocks.PackageURL("f", "https://example.org/f", fmt.Sprintf("%x", sum("fetched")))
+				listed = append(listed, attest.Dependency{URL: url, Digest: attest.Digest{SHA256: sum("fetched"), SizeBytes: int64(len("fetched"))}})
+			}
+			f := newFarm(t)
+			in, env, packages := sources, []string{"CC=gcc", "GAVEL_JOB_LIMITS=git,inputs"}, cas.Empty
+			beside := c.fetches || c.wheel != ""
+			if beside {
+				in = files{}
+				for name, content := range sources {
+					in["src/"+name] = content
+				}
+			}
+			if c.wheel != "" {
+				in["deps/python/a.whl"] = c.wheel
+				env = append(env, "PIP_NO_INDEX=1")
+				packages = (&task{In: files{"python/a.whl": c.wheel}, Out: files{"x": "x"}}).Action(f.Blobs).InputRoot
+			} else if beside {
+				in["deps/"] = ""
+			}
+			f.Alone(twice, task{In: in, Out: files{"app": "app"}, Change: func(a *action.Action) {
+				asRun(env...)(a)
+				a.Argv[0] = c.program
+				if beside {
+					a.WorkDir, a.DependencyRoot, a.Dependencies = attest.SourceDir, packages, listed
+				}
+			}})
+			checkout, _ := checkoutWithJobs(jobs, files{"src/a.c": "a", "requirements.txt": c.lock})
+			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Path: "app"}
+			if c.want != "" {
+				fails(t, f.prove("app"), o, c.want, "gavel run app")
+			} else if r := passes(t, f.prove("app"), o); !r.MadeBy.RequestersPackages {
+				t.Errorf("want the caveat:\n%s", r.Brief("app"))
+			}
+		})
 	}
 }
 

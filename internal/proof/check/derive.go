@@ -4,6 +4,7 @@ package check
 
 import (
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,7 +24,8 @@ import (
 // A job's action is derived from the commit. A step may fill in only this list, and the digest compares all the rest:
 //
 //   - the limits on time, memory, disk, processors and processes; the terms of a build are no part of its action
-//   - the packages of a lock file, with the variables that lead to them, and which lock files a job with inputs gets
+//   - the packages of a lock file within the bounds of packagelocks.Pins, with the variables that lead to them, and which
+//     lock files a job with inputs gets
 //   - the form of a file's line ends, or of a file in Git LFS
 //   - empty directories
 //   - which of the clone's tags and ancestors .git had
@@ -48,8 +50,11 @@ type derivation struct {
 	release  string // the tag, if the step has the spelling of gavel release
 	unpinned bool   // the step has chosen the image
 	noConfig bool   // the evidence lacks the image's configuration, so the step has filled in the image's variables too
-	// uncheckedPackages says that the step has chosen settings with which a package manager may take or run anything.
+	// uncheckedPackages says that the step has chosen settings with which a package manager may take or run anything, or
+	// has no packages although its job may get some.
 	uncheckedPackages bool
+	// wrongPackages says how the step's packages contradict the job's lock files. The digest does not show that.
+	wrongPackages error
 }
 
 // derive returns the action that a job has at the commit. needs has the step of each job that gives it files.
@@ -70,7 +75,7 @@ func (b *jobBook) derive(j *commitJob, filled *jobStep, needs map[*commitJob]*jo
 		return nil, err
 	}
 	d.InputRoot = d.encodeInputs()
-	d.addPackages(env, own)
+	d.addPackages(b, env, own)
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		d.Env = append(d.Env, attest.EnvVar{Name: name, Value: env[name]})
 	}
@@ -177,16 +182,17 @@ func (d *derivation) getsCommit() bool { return d.release != "" || !d.job.NoGit 
 // jobStep is a step that may be a job's.
 type jobStep struct {
 	*step
-	files  map[string]lineage.File // its inputs, by their paths among the sources
-	dirs   map[string]lineage.Sum  // the digests of its directories, likewise
-	copied []string                // the files that packagelocks.CopyCommand would put among the sources
-	image  []byte                  // the configuration of its image, if the evidence has it
-	filled map[string]bool         // the cache of filledDirs
+	files    map[string]lineage.File // its inputs, by their paths among the sources
+	dirs     map[string]lineage.Sum  // the digests of its directories, likewise
+	copied   []string                // the files that packagelocks.CopyCommand would put among the sources
+	packages map[string]string       // the SHA-256 in hex of each file among its packages, by its path there
+	image    []byte                  // the configuration of its image, if the evidence has it
+	filled   map[string]bool         // the cache of filledDirs
 }
 
 // readJobStep lists the sources of a step whose recipe is read.
 func (g *graph) readJobStep(s *step) (*jobStep, error) {
-	out := &jobStep{step: s, files: map[string]lineage.File{}, dirs: map[string]lineage.Sum{}}
+	out := &jobStep{step: s, files: map[string]lineage.File{}, dirs: map[string]lineage.Sum{}, packages: map[string]string{}}
 	if config, isImage := s.recipe.ImageConfig(); isImage {
 		out.image = g.imageConfig(config)
 	}
@@ -194,8 +200,11 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 	entries := 0
 	err := g.blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
 		entries += 1 + (len(f.Path)+len(f.Target))/entryBytes
-		if name, below := strings.CutPrefix(f.Path, attest.DependenciesDir+"/"+packagelocks.ProjectDir+"/"); below && !isDir && s.recipe.Beside {
-			out.copied = append(out.copied, name)
+		if name, below := strings.CutPrefix(f.Path, attest.DependenciesDir+"/"); below && !isDir && s.recipe.Beside {
+			out.packages[name] = hex.EncodeToString(f.SHA256[:])
+			if name, copied := strings.CutPrefix(name, packagelocks.ProjectDir+"/"); copied {
+				out.copied = append(out.copied, name)
+			}
 		}
 		name, isSource := sources.sourcePath(f.Path)
 		f.Path = name

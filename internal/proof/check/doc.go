@@ -10,7 +10,7 @@
 //	check.go       verifies the evidence, and calls jobBook.check
 //	claim.go       finds the job by the file's path or name
 //	derive*.go     compute that job's action; derive.go lists what the evidence may fill in
-//	match.go       compares the digests, for the job and for each job that it needs
+//	match.go       compares the digests and the packages, for the job and for each job that it needs
 //	jobcheck.go    accepts the steps, or explains the difference
 //	judge.go       counts the machines of each step
 //	jobsearch.go   runs the same match before all that, to ask a farm for the right steps

@@ -5,17 +5,17 @@ package check
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/base/lazyregexp"
 	"gavel/verify/gitsource"
 )
 
 // describedID matches the end of the output of git describe for a commit after a tag.
-var describedID = regexp.MustCompile(`-[0-9]+-g([0-9a-f]{7,64})$`)
+var describedID = lazyregexp.New(`-[0-9]+-g([0-9a-f]{7,64})$`)
 
 // historyOf returns the functions that ask the clone in the directory top about a commit.
 func historyOf(ctx context.Context, top, commit string) history {

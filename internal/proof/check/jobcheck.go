@@ -146,7 +146,7 @@ func (m *matcher) listInputs(r *Report, chain []*derivation) {
 	r.Git = slices.SortedFunc(maps.Keys(git), func(a, b Leaf) int { return strings.Compare(a.Path+a.SHA256, b.Path+b.SHA256) })
 }
 
-// explain adds the failures of a file that its job has not made at this commit. They only help the reader: the digests have decided.
+// explain adds the failures of a file that its job has not made at this commit. They only help the reader: stepsOf has decided.
 func (m *matcher) explain(q *inquiry, c claim) {
 	r, j := q.report, c.commitJob
 	if !slices.ContainsFunc(q.made.producers, func(s *step) bool { return s.fault == "" }) {
@@ -164,7 +164,13 @@ func (m *matcher) explain(q *inquiry, c claim) {
 		d := wrong[0]
 		blobs := maps.Clone(q.graph.blobs)
 		maps.Copy(blobs, d.blobs)
-		differences := Differences(d.digest, d.filled.action.Digest, blobs)
+		var differences []string
+		if d.wrongPackages != nil {
+			differences = append(differences, d.wrongPackages.Error())
+		}
+		if d.digest != d.filled.action.Digest {
+			differences = append(differences, Differences(d.digest, d.filled.action.Digest, blobs)...)
+		}
 		r.Fail("step %s is not %s: %s", d.filled.name(), job, strings.Join(append(differences, m.cure(q, d)), "; "))
 	case j != c.commitJob:
 		r.Fail("the file needs %s, but no step of the evidence made that job's outputs. %s", job, proveAgain)

@@ -106,7 +106,7 @@ func (m *matcher) stepsOf(j *commitJob) (*jobSteps, error) {
 		if err != nil {
 			return nil, err
 		}
-		if d.digest == s.action.Digest {
+		if d.digest == s.action.Digest && d.wrongPackages == nil {
 			out.right = append(out.right, d)
 		} else {
 			out.wrong = append(out.wrong, d)

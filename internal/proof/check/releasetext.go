@@ -73,7 +73,7 @@ func (r *Report) releaseLines() string {
 	add("log", r.logged())
 	add("farm", r.trusted())
 	if r.byRecipe() {
-		add("trust", "you rely on that farm, whose owner could sign any file. To check the release without the farm, run gavel rebuild")
+		add("trust", "you rely on that farm, whose owner could sign any file. To check the release without the farm, run gavel rebuild FOLDER")
 	} else {
 		add("trust", "you rely on that farm, and on the CI job that chose the commands")
 	}

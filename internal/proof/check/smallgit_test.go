@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/testkit/longtest"
 )
 
 func sh(t *testing.T, dir, script string) {
@@ -55,6 +56,7 @@ func uploadOf(t *testing.T, dir string, epoch int64) files {
 
 // An honest gavel run failed against a clone because of gavel's own .git. That .git must still hide nothing.
 func TestTheSmallGitIsMadeAgainFromTheClone(t *testing.T) {
+	longtest.Slow(t)
 	top := t.TempDir()
 	src, clone := filepath.Join(top, "src"), filepath.Join(top, "clone")
 	sh(t, top, `git init -q src; cd src; mkdir sub; echo 1 >a; echo s >sub/s; ln -s a link; git add .; git commit -qm zero

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	intoto "github.com/in-toto/attestation/go/v1"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -20,7 +20,7 @@ import (
 
 // releaseSalt extracts the commit and the tag from the salt of a release job's action. Every version of the release
 // recipe sets such a salt.
-var releaseSalt = regexp.MustCompile(`(?s)^gavel release \d+: .*, commit ([0-9a-f]{40}|[0-9a-f]{64}), tag ([^ ]+)$`)
+var releaseSalt = lazyregexp.New(`(?s)^gavel release \d+: .*, commit ([0-9a-f]{40}|[0-9a-f]{64}), tag ([^ ]+)$`)
 
 type releaseStatement = slsa[releaseExternal, releaseInternal]
 

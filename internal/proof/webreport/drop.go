@@ -8,10 +8,10 @@ import (
 	"maps"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/comparefolder"
@@ -40,9 +40,9 @@ type Drop struct {
 }
 
 var (
-	proofName = regexp.MustCompile(`^(.*\.)?proof$`)
+	proofName = lazyregexp.New(`^(.*\.)?proof$`)
 	// dossierName matches the files that gavel submit saves with a bundle.
-	dossierName = regexp.MustCompile(`^(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|graph\.proof)$`)
+	dossierName = lazyregexp.New(`^(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|graph\.proof)$`)
 )
 
 // Check checks every file, and answers with the worst result. The order in which the files were dropped does not matter. An error

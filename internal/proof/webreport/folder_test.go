@@ -23,6 +23,7 @@ import (
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	testfiles "gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
 	"gavel/verify/dossier"
@@ -140,6 +141,7 @@ func reproved(folder files, change func(*lineage.Proof)) files {
 
 // The untouched folder was "Tampered with", and a folder with a changed program could be "Genuine".
 func TestEveryFileOfAReleaseCounts(t *testing.T) {
+	longtest.Slow(t)
 	for lines, names := range map[string][2]string{
 		"":               {"out/linux/app", "out/install.sh"},
 		releasetest.Flat: {"out-linux-app", "out-install.sh"},
@@ -217,6 +219,7 @@ func FuzzSaltOf(f *testing.F) {
 
 // The page had its own comparison of a folder, with other rules.
 func TestThePageAndGavelVerifyAgreeOnAFolder(t *testing.T) {
+	longtest.Slow(t)
 	for _, lines := range []string{"", releasetest.Flat} {
 		p, _, folder := publish(t, lines)
 		changes := map[string]files{
@@ -265,6 +268,7 @@ func TestThePageRefusesAJobThatGavelVerifyRefuses(t *testing.T) {
 }
 
 func TestFoldersOfEarlierReleases(t *testing.T) {
+	longtest.Slow(t)
 	archives, err := filepath.Glob("../../../testdata/released/folders/*.tar.xz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("testdata/released/folders has no archive (%v)", err)

@@ -9,11 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/printable"
 	"gavel/internal/base/userinput"
 )
@@ -68,7 +68,7 @@ var (
 	failedWords = []string{"fail", "failed", "failure", "error", "errored"}
 	// expectedFailure matches the type and message of an element "skipped" that excuses a failure beside it. Node.js writes
 	// that for a test with todo, and Catch2 for one with !mayfail or !shouldfail.
-	expectedFailure = regexp.MustCompile(`(?i)^(todo|xfail) |!mayfail|!shouldfail|\bexpected (failure|to fail)`)
+	expectedFailure = lazyregexp.New(`(?i)^(todo|xfail) |!mayfail|!shouldfail|\bexpected (failure|to fail)`)
 )
 
 // Read counts the test cases in a JUnit report. For a suite that lists no test cases, it uses the numbers in the

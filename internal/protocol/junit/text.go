@@ -3,20 +3,21 @@ package junit
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/htmlindex"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 var (
 	// declaration matches the XML declaration at the start of a report. It must be removed, because package xml refuses XML
 	// 1.1 and encodings other than UTF-8.
-	declaration = regexp.MustCompile(`^\s*<\?xml\s[^>]*>`)
-	declared    = regexp.MustCompile(`\sencoding\s*=\s*["']([^"']+)`)
+	declaration = lazyregexp.New(`^\s*<\?xml\s[^>]*>`)
+	declared    = lazyregexp.New(`\sencoding\s*=\s*["']([^"']+)`)
 	// controls matches character references to the control characters that XML forbids.
-	controls = regexp.MustCompile(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
+	controls = lazyregexp.New(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
 )
 
 // toUTF8 returns a report in UTF-8, without its XML declaration. Text that is already valid UTF-8 is not converted,

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/atomicdir"
 	"gavel/verify/attest"
 	"gavel/verify/diff"
 )
@@ -134,7 +135,7 @@ func compareFaults(theirs, ours *contents) (causes []string) {
 
 // explainMembers returns a sentence for each of some changed members.
 func explainMembers(ctx context.Context, theirs, ours *contents, names []string) (causes []string, _ error) {
-	dir, err := os.MkdirTemp("", "gavel-contents-")
+	dir, err := atomicdir.Scratch("gavel-contents")
 	if err != nil {
 		return nil, err
 	}

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/project/jobfile"
 )
 
@@ -131,7 +131,7 @@ func (f *File) Open(jobs []*jobfile.Job, unique bool) bool {
 // otherNames translates common platform names in file names, such as x86_64, to Go's names.
 var otherNames = strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64", "i386", "386", "macos", "darwin", "armv", "arm-")
 
-var nameParts = regexp.MustCompile(`[a-z0-9]+`)
+var nameParts = lazyregexp.New(`[a-z0-9]+`)
 
 // Likeness counts the matrix values in a job's name that also occur in the file's name. For example, it is 2 for the
 // job package/linux/amd64 and the file app_Linux_x86_64.zip.

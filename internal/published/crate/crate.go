@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
@@ -37,6 +38,7 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 		return nil
 	}
 	c.Layout = &ecosystem.Layout{Kind: "crate", Metadata: map[string]ecosystem.Verdict{}}
+	c.findOtherCommit() // first, because another commit may explain each of the findings below
 	published, err := readTOML(pkg, manifestFile)
 	if err != nil {
 		c.Findings = append(c.Findings, ecosystem.Judge(ecosystem.Contradicts, "its Cargo.toml cannot be read: %q", err))
@@ -107,6 +109,17 @@ func (c *crate) judgeOriginal() {
 	}
 	v.Against = against
 	c.Metadata[originalFile] = v
+}
+
+// commitID matches the id of a commit by SHA-1 or SHA-256.
+var commitID = lazyregexp.New(`^[0-9a-f]{40}([0-9a-f]{24})?$`)
+
+func (c *crate) findOtherCommit() {
+	text, _ := c.pkg.Read(vcsFile)
+	info, _ := ecosystem.DecodeJSON(text) // judgeCommitID reports a file that cannot be read
+	if id := ecosystem.Text(ecosystem.Sub(info, "git")["sha1"]); id != c.commit.ID && commitID.MatchString(id) {
+		c.OtherCommit = id
+	}
 }
 
 func (c *crate) judgeCommitID() {

@@ -76,6 +76,8 @@ type Layout struct {
 	Kind string // such as "crate" or "npm package"
 	// Root is the directory of the commit whose manifest has the package's name and version. It is "" for the top.
 	Root string
+	// OtherCommit is the commit from which the package says that it was packed, unless that is the compared one.
+	OtherCommit string
 	// Source, unless nil, returns the path that a member must have in the commit. Otherwise that is the member's path below Root.
 	Source func(member string) string
 	// Metadata has a verdict for each file in the package that the packaging tool generates, such as PKG-INFO. The key is

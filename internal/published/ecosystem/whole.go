@@ -3,9 +3,10 @@ package ecosystem
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // A package passes only if it is complete, and is the package that its name claims. This file holds the rules for that
@@ -16,12 +17,12 @@ import (
 const maxNames = 20
 
 var (
-	hidden    = regexp.MustCompile(`(^|/)\.`)
-	document  = regexp.MustCompile(`(?i)^((readme|licen[cs]e|copying|notice|authors|changelog|changes|news|todo)(-[a-z0-9]+)*(\.txt)?|[^/]*\.(md|rst|adoc))$`)
-	accessory = regexp.MustCompile(`(?i)^(tests?|testdata|spec|fixtures|docs?|examples?|bench|benches|benchmarks?|ci|debian)/|^test\.[a-z]+$|(^|/)__tests__/|\.(test|spec)\.[a-z]+$`)
+	hidden    = lazyregexp.New(`(^|/)\.`)
+	document  = lazyregexp.New(`(?i)^((readme|licen[cs]e|copying|notice|authors|changelog|changes|news|todo)(-[a-z0-9]+)*(\.txt)?|[^/]*\.(md|rst|adoc))$`)
+	accessory = lazyregexp.New(`(?i)^(tests?|testdata|spec|fixtures|docs?|examples?|bench|benches|benchmarks?|ci|debian)/|^test\.[a-z]+$|(^|/)__tests__/|\.(test|spec)\.[a-z]+$`)
 	// fixtureDir matches a directory of tests. A monorepo may have a real package such as packages/test, so that name
 	// counts only at the top, or above the package.
-	fixtureDir = regexp.MustCompile(`(?i)^(tests?|spec|e2e)$|(^|/)(tests?|spec|e2e)/|(^|/)(__tests__|__mocks__|test[-_]?data|([^/]*[-_])?fixtures?_*)(/|$)`)
+	fixtureDir = lazyregexp.New(`(?i)^(tests?|spec|e2e)$|(^|/)(tests?|spec|e2e)/|(^|/)(__tests__|__mocks__|test[-_]?data|([^/]*[-_])?fixtures?_*)(/|$)`)
 )
 
 // IsHidden reports whether the name of a file, or of a directory above it, begins with a dot.
@@ -63,10 +64,10 @@ type Identity struct {
 }
 
 var (
-	archiveSuffix = regexp.MustCompile(`(?i)([-.](orig|src))?(\.tar)?\.(crate|tgz|tbz2?|txz|tar|gz|bz2|xz|zst|zip)$`)
-	versioned     = regexp.MustCompile(`^(.*?)[-_@]v?(\d+\.\d.*)$`)
-	separators    = regexp.MustCompile(`[-_./]+`)
-	trailingZeros = regexp.MustCompile(`(\.0)+$`)
+	archiveSuffix = lazyregexp.New(`(?i)([-.](orig|src))?(\.tar)?\.(crate|tgz|tbz2?|txz|tar|gz|bz2|xz|zst|zip)$`)
+	versioned     = lazyregexp.New(`^(.*?)[-_@]v?(\d+\.\d.*)$`)
+	separators    = lazyregexp.New(`[-_./]+`)
+	trailingZeros = lazyregexp.New(`(\.0)+$`)
 )
 
 // Findings returns the reasons why a package cannot pass under a file's name: the name is that of another package, or

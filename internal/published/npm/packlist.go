@@ -2,9 +2,9 @@ package npm
 
 import (
 	"path"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
@@ -86,7 +86,7 @@ func (p *packlist) ignoresIn(dir string) []string {
 }
 
 // extendedGlob matches a group such as @(test|spec).
-var extendedGlob = regexp.MustCompile(`[@+*?]?\([^()/]*\)`)
+var extendedGlob = lazyregexp.New(`[@+*?]?\([^()/]*\)`)
 
 // filePatterns returns the key "files" as patterns for ecosystem.IsListed, or nil if the manifest lacks it.
 func filePatterns(t table) []string {
@@ -116,7 +116,7 @@ func below(pattern string) string {
 	return pattern + "/**"
 }
 
-var braces = regexp.MustCompile(`^(.*)\{([^{}]*)\}(.*)$`)
+var braces = lazyregexp.New(`^(.*)\{([^{}]*)\}(.*)$`)
 
 // expand turns a pattern such as *.{js,ts} into one pattern for each alternative.
 func expand(pattern string) (patterns []string) {

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"deps.dev/util/pypi"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
@@ -178,7 +178,7 @@ func (d *distribution) read(member string, parse func(string) (facts, error)) {
 	d.stated[member] = f
 }
 
-var knownMetadataVersion = regexp.MustCompile(`^(1\.[0-2]|2\.[0-5])$`)
+var knownMetadataVersion = lazyregexp.New(`^(1\.[0-2]|2\.[0-5])$`)
 
 func (d *distribution) parseMetadata(text string) (facts, error) {
 	h, err := parseHeaders(text, metadataKeys)

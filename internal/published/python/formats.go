@@ -2,11 +2,12 @@ package python
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // checkLine returns an error if a line has a control character or a Unicode line separator. Python's parsers disagree
@@ -119,7 +120,7 @@ func parseSections(text string) (map[string][]string, error) {
 	return sections, nil
 }
 
-var entryPointParts = regexp.MustCompile(`^([^=]*[^=\s])\s*=\s*([\pL\pN_.-]+)\s*(?:(:)\s*([\pL\pN_.]+))?\s*(\[[\w\s,.-]*\])?$`)
+var entryPointParts = lazyregexp.New(`^([^=]*[^=\s])\s*=\s*([\pL\pN_.-]+)\s*(?:(:)\s*([\pL\pN_.]+))?\s*(\[[\w\s,.-]*\])?$`)
 
 // entryPointsOf returns the entry points of all groups in canonical spelling. Each group has lines such as "name =
 // module:function".

@@ -3,15 +3,15 @@ package python
 import (
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
 // startupFile matches the paths below site-packages that Python runs at each start. Some file systems ignore case.
-var startupFile = regexp.MustCompile(`(?i)^([^/]*\.(pth|start)|(site|user)customize(/__init__)?\.([^/]*\.)?(py|pyc|so|pyd))$`)
+var startupFile = lazyregexp.New(`(?i)^([^/]*\.(pth|start)|(site|user)customize(/__init__)?\.([^/]*\.)?(py|pyc|so|pyd))$`)
 
 // hazards returns a verdict for each file that Python runs automatically at its start, and for the omitted files that
 // belong into the package, or that change an import or the build.

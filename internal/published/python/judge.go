@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
@@ -79,7 +79,7 @@ func failure(err error) ecosystem.Verdict {
 }
 
 // machineDependent matches a setup.py that may compute other metadata on another machine.
-var machineDependent = regexp.MustCompile(`version_info|sys\.version|sys\.platform|os\.name|platform\.|environ|getenv`)
+var machineDependent = lazyregexp.New(`version_info|sys\.version|sys\.platform|os\.name|platform\.|environ|getenv`)
 
 func (j judge) aspect(member string, a aspect, stated []string, built facts) ecosystem.Verdict {
 	agrees := ecosystem.Verdict{Outcome: ecosystem.Agrees}
@@ -112,7 +112,7 @@ func (j judge) aspect(member string, a aspect, stated []string, built facts) eco
 
 // pureTag matches the tags that a publisher can choose, without changing the commit, for a wheel that has only Python
 // code. These are "purelib", a compatibility tag such as py3-none-any, and a build tag.
-var pureTag = regexp.MustCompile(`^(purelib|py\d+-none-any|build .*)$`)
+var pureTag = lazyregexp.New(`^(purelib|py\d+-none-any|build .*)$`)
 
 // mayDiffer reports whether an honest build could explain a difference in one part (aspect) of a package's metadata,
 // such as its version. The argument `stated` has the values in the published package, and `declared` has those in the
@@ -245,7 +245,7 @@ func settingsOf(c config, inLowerCase bool) (all []string) {
 	return all
 }
 
-var pythonShebang = regexp.MustCompile(`^#!.*python.*\n`)
+var pythonShebang = lazyregexp.New(`^#!.*python.*\n`)
 
 func (j judge) addWheelMembers(all map[string]ecosystem.Verdict) {
 	if record := j.infoDir + "/RECORD"; j.paths.has(record) {

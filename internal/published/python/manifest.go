@@ -9,6 +9,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/published/ecosystem"
 )
 
@@ -96,7 +97,7 @@ func findRoot(c ecosystem.Commit, name, version string) (*manifest, []ecosystem.
 }
 
 // emptyScript matches a setup.py that leaves everything to the other files.
-var emptyScript = regexp.MustCompile(`^(?:\s|#.*\n|import setuptools|from setuptools import setup|if __name__ == ["']__main__["']:|(?:setuptools\.)?setup\(\))*$`)
+var emptyScript = lazyregexp.New(`^(?:\s|#.*\n|import setuptools|from setuptools import setup|if __name__ == ["']__main__["']:|(?:setuptools\.)?setup\(\))*$`)
 
 // readManifest reads the Python manifest in a directory of the commit. The result's file is empty if the directory
 // defines no package, for example because it has only settings for other tools.
@@ -148,7 +149,7 @@ func (m *manifest) text(file string) string {
 	return string(content)
 }
 
-var scriptName = regexp.MustCompile(`(?s)\bsetup\((?:[^()]*?[\s,])?name\s*=\s*["'](` + namePattern + `)["']\s*[,)]`)
+var scriptName = lazyregexp.New(`(?s)\bsetup\((?:[^()]*?[\s,])?name\s*=\s*["'](` + namePattern + `)["']\s*[,)]`)
 
 func nameInScript(script string) string {
 	if found := scriptName.FindStringSubmatch(script); found != nil {
@@ -276,7 +277,7 @@ func (m *manifest) readConfig() {
 	}
 }
 
-var versionFromGit = regexp.MustCompile(`(?i)setuptools.scm|hatch.vcs|flit.scm|versioneer|versioningit|dynamic.versioning|git.versioning`)
+var versionFromGit = lazyregexp.New(`(?i)setuptools.scm|hatch.vcs|flit.scm|versioneer|versioningit|dynamic.versioning|git.versioning`)
 
 // readVersion finds a version that the back end reads from a file.
 func (m *manifest) readVersion() {
@@ -313,7 +314,7 @@ func (m *manifest) literalInModule(module, variable string) string {
 	return literal(cmp.Or(m.text(m.locate(file+"/__init__.py")), m.text(m.locate(file+".py"))), variable)
 }
 
-var stringLiteral = regexp.MustCompile(`^\s*(?:"([\w.+!-]+)"|'([\w.+!-]+)')\s*(?:#.*)?$`)
+var stringLiteral = lazyregexp.New(`^\s*(?:"([\w.+!-]+)"|'([\w.+!-]+)')\s*(?:#.*)?$`)
 
 // literal returns the text that a module assigns to a variable, if it does so exactly once. variable is a regular expression.
 func literal(code, variable string) string {
@@ -331,7 +332,7 @@ func literal(code, variable string) string {
 	return ""
 }
 
-var excludesPython2 = regexp.MustCompile(`^(>=?|~=|==)3`)
+var excludesPython2 = lazyregexp.New(`^(>=?|~=|==)3`)
 
 // declareTags records the tags that the wheel must have. It does so only if the build back end runs no code of the
 // project, which could change them.

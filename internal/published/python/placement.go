@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // placement maps the paths that a wheel installs to their sources in the package's root directory. It contains only the
@@ -38,7 +39,7 @@ func lookUp(places map[string]string, installed string) string {
 // locate returns the source path, below the package's root, of an installed module file, or "".
 func (p placement) locate(installed string) string { return lookUp(p.modules, installed) }
 
-var licenceName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|authors|unlicense)[^/]*$`)
+var licenceName = lazyregexp.New(`(?i)^(licen[cs]e|copying|copyright|notice|authors|unlicense)[^/]*$`)
 
 // dataPath returns the install scheme of a wheel's member, such as "scripts", and its path within that scheme. A member
 // outside the .data folder has the scheme purelib.
@@ -237,7 +238,7 @@ func (m *manifest) placePDM(build table) {
 	m.placeModule(m.importName(), base)
 }
 
-var scriptPackageDir = regexp.MustCompile(`package_dir\s*=\s*\{\s*(?:""|'')\s*:\s*["']([\w./-]+)["']`)
+var scriptPackageDir = lazyregexp.New(`package_dir\s*=\s*\{\s*(?:""|'')\s*:\s*["']([\w./-]+)["']`)
 
 // setuptoolsSettings returns the settings of setup.cfg in the form of the table [tool.setuptools]. Values in tool,
 // which is that table, override them.

@@ -4,23 +4,23 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"deps.dev/util/pypi"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/python/marker"
 )
 
 const namePattern = `[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?`
 
 var (
-	validName        = regexp.MustCompile(`^` + namePattern + `$`)
-	requirementParts = regexp.MustCompile(`^(` + namePattern + `)[ \t]*(?:\[([\w., \t-]*)\])?[ \t]*(?:@[ \t]*(\S+)(?:[ \t]+;(.*))?|([^;@]*)(?:;(.*))?)$`)
-	specifierParts   = regexp.MustCompile(`^(===|==|~=|!=|<=|>=|<|>)[ \t]*([\w.*+!-]+)$`)
-	plainRelease     = regexp.MustCompile(`^\d+(\.\d+)*$`)
+	validName        = lazyregexp.New(`^` + namePattern + `$`)
+	requirementParts = lazyregexp.New(`^(` + namePattern + `)[ \t]*(?:\[([\w., \t-]*)\])?[ \t]*(?:@[ \t]*(\S+)(?:[ \t]+;(.*))?|([^;@]*)(?:;(.*))?)$`)
+	specifierParts   = lazyregexp.New(`^(===|==|~=|!=|<=|>=|<|>)[ \t]*([\w.*+!-]+)$`)
+	plainRelease     = lazyregexp.New(`^\d+(\.\d+)*$`)
 )
 
 // canonicalName returns a name as installers compare it. An invalid name stays as it is, so it equals no valid one.

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -44,7 +44,7 @@ const (
 // text is the base32 encoding of tokens. Its alphabet needs no quotes in a shell, a .bazelrc or a header.
 var text = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-var anyToken = regexp.MustCompile(`(?i)` + Prefix + `[a-z0-9]+`)
+var anyToken = lazyregexp.New(`(?i)` + Prefix + `[a-z0-9]+`)
 
 // Hide replaces tokens, and parts of them, in a text that people will see.
 func Hide(s string) string { return anyToken.ReplaceAllLiteralString(s, Prefix+"…") }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/proof/lineage"
 )
 
@@ -15,10 +15,10 @@ import (
 const packagesDir = InputsName + "/packages"
 
 // inputName matches the paths of the files that gavel release writes into the directory of inputs.
-var inputName = regexp.MustCompile(`^((packages|lfs)/[a-z0-9]+-[0-9a-f]+(\.stored)?|image-[0-9a-f]{12}/(index\.json|oci-layout|blobs/sha256/[0-9a-f]{64}))$`)
+var inputName = lazyregexp.New(`^((packages|lfs)/[a-z0-9]+-[0-9a-f]+(\.stored)?|image-[0-9a-f]{12}/(index\.json|oci-layout|blobs/sha256/[0-9a-f]{64}))$`)
 
 // packageName matches a base name that is hardly that of anything but a package.
-var packageName = regexp.MustCompile(`^[a-z0-9]+-[0-9a-f]{32,}(\.stored)?$`)
+var packageName = lazyregexp.New(`^[a-z0-9]+-[0-9a-f]{32,}(\.stored)?$`)
 
 // PlaceOfPackage returns the path in a folder of the package with this base name, or "" if it is no package's name.
 func PlaceOfPackage(base string) string {

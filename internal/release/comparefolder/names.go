@@ -1,6 +1,6 @@
 package comparefolder
 
-import "regexp"
+import "gavel/internal/base/lazyregexp"
 
 // These are the files in a release's folder other than the outputs.
 const (
@@ -25,7 +25,7 @@ var IgnoreNames = []string{".gitignore", ".gavelignore"}
 // IgnoreAll is the content of each file in IgnoreNames.
 const IgnoreAll = "*\n"
 
-var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)
+var furtherProof = lazyregexp.New(`^release-[0-9a-f]{12}\.proof$`)
 
 // IsFurtherProof reports whether name is that of another farm's proof, as `gavel rebuild --farm` writes it.
 func IsFurtherProof(name string) bool { return furtherProof.MatchString(name) }

@@ -3,12 +3,12 @@ package recipe
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"gavel/cas/tree/ignore"
+	"gavel/internal/base/lazyregexp"
 )
 
 // This file parses .gitattributes as gitattributes(5) specifies. A release cannot use git check-attr, because that
@@ -23,7 +23,7 @@ const (
 )
 
 // attributeState matches NAME, -NAME, !NAME and NAME=VALUE.
-var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
+var attributeState = lazyregexp.New(`^[-!]?([\w.][\w.-]*)(=|$)`)
 
 type attributeFile struct {
 	lines  []attributeLine

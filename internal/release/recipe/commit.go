@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/atomicdir"
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/deps"
 	"gavel/internal/deps/fetch"
@@ -101,7 +102,7 @@ func openAt(ctx context.Context, t *gitcheckout.Tag, file string) (_ *Commit, jo
 	if jobs, err = c.readFile(r); err != nil {
 		return nil, nil, err
 	}
-	if c.temp, err = os.MkdirTemp("", "gavel-release-"); err != nil {
+	if c.temp, err = atomicdir.Scratch("gavel-release"); err != nil {
 		return nil, nil, err
 	}
 	return c, jobs, nil

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/project/upload"
 	"gavel/verify/gitsource"
 )
@@ -39,7 +39,7 @@ const (
 	maxPointerBytes = 1024
 )
 
-var lfsPointer = regexp.MustCompile(`^version https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize (\d{1,18})\n$`)
+var lfsPointer = lazyregexp.New(`^version https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize (\d{1,18})\n$`)
 
 func regular(e gitsource.Entry) bool { return e.Mode == modeFile || e.Mode == modeExecutable }
 
@@ -61,6 +61,7 @@ type directory struct {
 	entries []tree.Entry
 	open    map[cas.Digest]opener
 	leftOut []string     // paths that a .gavelignore excludes (without their children), and links that point outside the tree
+	links   []tree.Entry // the links among leftOut that point outside the tree
 	lfs     []tree.Entry // the files that are stored in Git LFS
 	guessed error        // the first .gavelignore that only ignore.ParseStored can read
 
@@ -250,6 +251,7 @@ func (f *directory) addLink(w *walk, t *gitcheckout.Tracked) error {
 	size, err := w.Blob(t.ID, tree.MaxTargetBytes, &target)
 	if p := w.at + t.Path; tree.CheckLink(p, target.String()) != nil {
 		t.Unchanged, t.Absent, f.leftOut = true, true, append(f.leftOut, p)
+		f.links = append(f.links, tree.Entry{Path: p, Type: tree.Symlink, Target: target.String()})
 	} else {
 		t.Target, t.SizeBytes = target.String(), size
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Symlink, Target: t.Target})

@@ -10,12 +10,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"sync"
 
 	"gavel/cas"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/gitcheckout"
+	"gavel/internal/base/lazyregexp"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/project/upload"
 	"gavel/internal/release/comparefolder"
@@ -34,7 +34,7 @@ const (
 const MaxInputs = 100_000
 
 // copyName matches the file names of copied packages and Git LFS files. Such a name is a hash, so it cannot be a path out of its directory.
-var copyName = regexp.MustCompile(`^[a-z0-9]{1,8}-[0-9a-f]{40,128}(\.stored)?$`)
+var copyName = lazyregexp.New(`^[a-z0-9]{1,8}-[0-9a-f]{40,128}(\.stored)?$`)
 
 // KeepInputs makes Prepare copy the packages into dir. Call KeepLFS to add the Git LFS files.
 func (c *Commit) KeepInputs(dir string) {

@@ -215,6 +215,9 @@ func (j *Job) FromLFS() (paths []string) {
 // LeftOut lists the paths in the job's directory that are in the commit but excluded from the build.
 func (j *Job) LeftOut() []string { return j.files.leftOut }
 
+// LeftLinks returns the links of LeftOut that lead out of the job's directory.
+func (j *Job) LeftLinks() []tree.Entry { return j.files.links }
+
 // CheckIgnoreFiles returns an error if gavel submit would refuse a .gavelignore of the job. A stored release with such
 // a file is still checked, but a new one must not be uploaded.
 func (j *Job) CheckIgnoreFiles() error { return j.files.guessed }

@@ -130,8 +130,8 @@ long filter=lfs ` + strings.Repeat("x", 2048) + "\n",
 	for _, p := range slices.Sorted(slices.Values(paths)) {
 		if strings.HasSuffix(files.GitIn(t, dir, "check-attr", "filter", "--", p), ": filter: lfs") {
 			want = append(want, p)
-			if strings.HasPrefix(p, "sub/") {
-				wantBelow = append(wantBelow, strings.TrimPrefix(p, "sub/"))
+			if after, ok := strings.CutPrefix(p, "sub/"); ok {
+				wantBelow = append(wantBelow, after)
 			}
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
 	"gavel/verify/keys"
@@ -49,6 +50,7 @@ func checked(t *testing.T, clone, name string) (passes bool, said string) {
 // A folder passed although one of its files had been copied over another, or had been replaced with its line of the
 // list. GAVEL_TEST_SEED repeats a run.
 func TestAnyChangeOfAFolderFailsAndIsNamed(t *testing.T) {
+	longtest.Slow(t)
 	seed, err := strconv.ParseUint(os.Getenv("GAVEL_TEST_SEED"), 10, 64)
 	if err != nil {
 		seed = uint64(time.Now().UnixNano())

@@ -13,12 +13,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/powercut"
 )
 
 // Batch i adds two rows and deletes one of the batch before. The cuts fall into the first start, the log, flushes,
 // compactions, a second start and Close.
 func TestAPowerCutAtEveryWriteLosesNothingConfirmed(t *testing.T) {
+	longtest.Slow(t)
 	const batches = 12
 	dir, disk := t.TempDir(), powercut.New(1)
 	db := open(t, dir, disk)

@@ -166,15 +166,15 @@ func TestAPowerCutAtEveryWriteOfTheMoveLosesNothing(t *testing.T) {
 	cuts := engine.Cuts()[first:]
 	sure(t, to.DB.Close())
 	t.Log(len(cuts), "cuts")
-	for at := len(cuts) - 1; at >= 0; at-- { // backwards, so that links can be taken away
-		to := openTarget(t, dir, cuts[at].FS)
+	for at, cut := range slices.Backward(cuts) { // backwards, so that links can be taken away
+		to := openTarget(t, dir, cut.FS)
 		for name, store := range map[string]*disk.Store{"blobs": to.Blobs, "kept": to.Kept, "layers": to.Layers} {
 			if _, done, err := to.DB.Get(kv.Marks, []byte(name)); err == nil && !done && at%4 == 0 {
 				_, _, err = store.Collect(t.Context(), func(_ string, info fs.FileInfo) bool { return !smallblobs.Takes(info.Size()) }, false)
 				sure(t, err)
 			}
 		}
-		if cuts[at].Confirmed == 0 {
+		if cut.Confirmed == 0 {
 			sure(t, Move(t.Context(), o.dir, to))
 		}
 		o.check(fmt.Sprint("cut ", at), to)

@@ -19,7 +19,7 @@ const (
 func (w *World) run(builds, live int) error {
 	w.register()
 	submitted := 0
-	for round := 0; round < maxRounds; round++ {
+	for round := range maxRounds {
 		for submitted < builds && len(w.state().Live()) < live {
 			if !w.submit(submitted) {
 				break // too many workers are absent or leased just now

@@ -190,7 +190,7 @@ func (s *Served) certified(item *raftfsm.CertifiedItem) ([][]byte, error) {
 	}
 	c.Ends = attest.Ends(s.World.rowEnds[content])
 	sign := func(statement []byte) ([]byte, error) { return s.signer.Sign(attest.Payload(statement)) }
-	leaves, err := c.Leaves(func(attempt int) ([]byte, error) {
+	leaves, err := c.Leaves(func(attempt int, _ func([]byte) bool) ([]byte, error) {
 		return s.World.Provenance(&t.Build, &t.Build.Attempts[attempt]).Statement()
 	}, sign, s.signer.PKIX)
 	if err != nil {

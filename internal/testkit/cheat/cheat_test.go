@@ -17,6 +17,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/worker"
 	"gavel/worker/engine"
@@ -99,6 +100,9 @@ func (b *bench) AppendLog(context.Context, [32]byte, [32]byte, uint64, [][]byte)
 
 // Rules implements worker.Farm.
 func (b *bench) Rules(context.Context) (build.Rules, error) { return build.NewestRules, nil }
+
+// Available implements worker.Farm.
+func (b *bench) Available(context.Context) (escrow.Credits, error) { return 0, nil }
 
 // Deliver implements worker.Farm.
 func (b *bench) Deliver(context.Context, [32]byte, [32]byte) error { return nil }

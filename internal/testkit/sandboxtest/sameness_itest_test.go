@@ -153,7 +153,7 @@ func busyboxImage(t *testing.T, bare bool) sandbox.Image {
 		entry("root/", tar.TypeDir, 0o700, 0, ""), entry("var/", tar.TypeDir, 0o755, 0, ""), entry("srv/", tar.TypeDir, 0o755, 33, ""),
 		entry("var/owned/", tar.TypeDir, 0o755, 65534, ""), entry("var/suid", tar.TypeReg, 0o4755, 0, "x"), entry("var/other", tar.TypeReg, 0o640, 1000, "x"),
 	}
-	for _, a := range strings.Fields(string(applets)) {
+	for a := range strings.FieldsSeq(string(applets)) {
 		if a != "busybox" {
 			entries = append(entries, sandboxtest.Entry{Header: tar.Header{Name: "bin/" + a, Typeflag: tar.TypeSymlink, Linkname: "busybox", ModTime: when}})
 		}

@@ -192,7 +192,7 @@ func merge(all *sandbox.Variation, one sandbox.Variation) {
 // tree.
 func reversed(t *testing.T, h *harness) {
 	tree := map[string]input{"d/e/": {}}
-	for _, name := range strings.Fields("zeta alpha mu Beta _x 0 kappa 10 Omega nine") {
+	for name := range strings.FieldsSeq("zeta alpha mu Beta _x 0 kappa 10 Omega nine") {
 		tree[name], tree["d/"+name], tree["d/e/"+name] = input{content: name}, input{link: "e"}, input{mode: 0o755}
 	}
 	s := h.spec(t, "for d in . d d/e; do find $d -mindepth 1 -maxdepth 1; echo; done; stat -c '%n %u %a %Y' . d d/e zeta d/e/0; cat mu; touch d/e/new; echo x >> mu", tree)

@@ -131,11 +131,19 @@ func (s *sites) employ(w *worker) {
 		c.Endpoints = append(c.Endpoints, net.JoinHostPort(n.host, grpcPort))
 	}
 	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: s.runner, Synced: func() { s.farm.meter.add(workerSyncs) }}
+	if r, ok := s.runner.(replacer); ok {
+		in.Replace = func(p *genuine.Parts) error { return r.replace(w.host, p) }
+	}
 	s.running.Go(func() {
 		if err := genuine.Run(s.ctx, c, in); err != nil {
 			s.farm.history.find("%s ended by itself: %v", w.name, err)
 		}
 	})
+}
+
+// replacer is a runner that also replaces parts of the workers that use it.
+type replacer interface {
+	replace(host string, p *genuine.Parts) error
 }
 
 // mixer is a sandbox that knows one command, "mix SIZE FILE". The command writes mix of that file to its output.

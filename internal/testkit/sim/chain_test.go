@@ -22,12 +22,12 @@ var manyInputs = longtest.Runs(5000, 300)
 
 // The aims for round trips are 10, 10, 12, the proxy's and 2 more, and 7.
 var chains = []chain{
-	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 48, 3, 20, 14, 7, 3, 66}},
-	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 48, 3, 20, 14, 7, 3, 66}},
-	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 42, 3, 20, 14, 7, 3, 66}},
-	{"auction", way{pool: poolMarket}, 1, 3, steps{11, 16, 46, 9, 27, 29, 21, 4, 68}}, // how many bids share an entry varies
-	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 66, 3, 22, 14, 7, 3, 74}},
-	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 31, 0, 1, 0, 0, 0, 17}}, // last, because its rebuilds run at any later time
+	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 32, 3, 20, 14, 7, 3, 56}},
+	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 32, 3, 20, 14, 7, 3, 56}},
+	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 32, 3, 20, 14, 7, 3, 56}},
+	{"auction", way{pool: poolMarket}, 1, 3, steps{11, 16, 38, 9, 27, 29, 21, 4, 68}}, // how many bids share an entry varies
+	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 50, 3, 22, 14, 7, 3, 66}},
+	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 24, 0, 1, 0, 0, 0, 17}}, // last, because its rebuilds run at any later time
 }
 
 const (
@@ -86,6 +86,40 @@ func checkLimit(t *testing.T, name string, kind int, got, maximum int64) {
 	} else if got < maximum/2 {
 		t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", name, got, stepNames[kind], maximum)
 	}
+}
+
+// Each call costs both ends a wake-up, and on one machine these costs decide how long a chain takes. The count has all
+// calls of clients, workers and coordinators, also those that timers make.
+func TestCallsOfAChainedAction(t *testing.T) {
+	if ranApart(t) {
+		return
+	}
+	const actions, maxCalls = 20, 90
+	seed := longtest.Seed(t)
+	inBubble(t, func(t *testing.T, dir string) {
+		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
+			ctx, conn, err := s.connect(0, way{pool: poolHouse})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			b, before := newBazel(conn, 1, 3), s.farm.meter.calls.Load()
+			for i := range actions {
+				if err := b.next(ctx, smallBytes); err != nil {
+					t.Errorf("action %d: %v", i+1, err)
+					return
+				}
+			}
+			got := (s.farm.meter.calls.Load() - before + actions - 1) / actions
+			t.Logf("an action takes %d calls at the coordinators", got)
+			if got > maxCalls || got < maxCalls/2 {
+				t.Errorf("want %d to %d", maxCalls/2, maxCalls)
+			}
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // run returns the steps of some actions. It leaves out the first, which finds empty caches.

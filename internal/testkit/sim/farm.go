@@ -271,6 +271,7 @@ func (n *node) start() {
 			}
 		},
 		Synced: func() { n.farm.meter.add(storeSyncs) },
+		Called: func() { n.farm.meter.calls.Add(1) },
 		Opened: func(parts func(context.Context) (pipeline.Config, error)) {
 			n.mu.Lock()
 			defer n.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/raftfsm"
@@ -35,6 +36,8 @@ var stepNames = [len(steps{})]string{
 
 // meter counts the steps of a farm that take time on a real machine.
 type meter struct {
+	calls atomic.Int64 // of gRPC that have ended, at all coordinators
+
 	mu     sync.Mutex
 	steps  steps
 	synced map[string]map[string]int64 // by coordinator, and by the first name below its directory

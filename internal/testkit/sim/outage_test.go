@@ -1,15 +1,22 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	genuine "gavel/worker"
 )
 
 // cutOff cuts the links between some hosts and the coordinators.
@@ -110,6 +117,71 @@ func TestAnOutageFinesNobodyAndOneSilentWorkerIsFined(t *testing.T) {
 		}
 		if passed, lost, _ := during("for too long", 5*time.Minute+20*time.Second, func() []string { return workers }); lost == 0 {
 			t.Errorf("no assignment is lost after more than five minutes, and %v of farm time have passed", passed)
+		}
+	})
+}
+
+// lateBeats runs jobs on workers whose heartbeats can be delayed.
+type lateBeats struct {
+	*jobs
+	from sync.Map // by host, the time.Time before which no heartbeat leaves
+}
+
+func (l *lateBeats) replace(host string, p *genuine.Parts) error {
+	p.Farm = delaying{p.Farm, &l.from, host}
+	return nil
+}
+
+type delaying struct {
+	genuine.Farm
+	from *sync.Map
+	host string
+}
+
+// Do implements worker.Farm.
+func (d delaying) Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
+	if from, late := d.from.Load(d.host); late && kind == build.TypeHeartbeat && !retry.Pause(ctx, time.Until(from.(time.Time))) {
+		return nil, ctx.Err()
+	}
+	return d.Farm.Do(ctx, kind, payload)
+}
+
+// A worker retries each command on its own. So its answer to the roll call may arrive seconds before its heartbeat.
+func TestAPauseWaitsForALateHeartbeat(t *testing.T) {
+	longtest.Slow(t)
+	if ranApart(t) {
+		return
+	}
+	r := &lateBeats{jobs: &jobs{known: map[string]job{}, runs: map[string]int{}}}
+	play := func(t *testing.T, s *sites) {
+		m := must(s.member(0, way{pool: poolMarket}))
+		address, _, err := m.proxy()
+		a := asker{ctx: s.ctx, conns: []*grpc.ClientConn{must(m.reach(must(address, err)))}}
+		var workers []string
+		for _, w := range s.farm.workers {
+			workers = append(workers, w.host)
+		}
+		const outage, late = 20 * time.Second, 5 * time.Second
+		all := r.series("job", 3, 2*outage)
+		var under []*asked
+		for _, j := range all { // so the assignments have different times left in the pause
+			under = append(under, a.begin(j)...)
+			r.awaitRuns(t, 1, j)
+			time.Sleep(500 * time.Millisecond)
+		}
+		r.from.Store(s.builderHost(), time.Now().Add(outage+late))
+		s.cutOff(workers...)
+		time.Sleep(outage)
+		s.farm.net.heal()
+		answered(t, "after the outage", under)
+		if _, lost := s.lapses(); lost > 0 {
+			t.Errorf("one worker's heartbeats are %v late, and %d assignments are lost", late, lost)
+		}
+	}
+	seed := longtest.Seed(t)
+	inBubble(t, func(t *testing.T, dir string) {
+		if err := inSites(dir, seed, 1, r, 1, func(s *sites) { play(t, s) }); err != nil {
+			t.Error(err)
 		}
 	})
 }

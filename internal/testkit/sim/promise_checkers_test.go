@@ -129,7 +129,8 @@ func (q question) holdAnswers(c checker, r reply, excuse limit, ws *workspace, a
 		must(0, json.Unmarshal(r.stdout, &report))
 	}
 	edited := slices.ContainsFunc(answers, func(a *answer) bool {
-		return a.test && a.inputs[binDir+"app_test"] != ws.sources["app_test.sh"]
+		data, isRunfile := a.inputs[binDir+"gen.runfiles/__main__/gen.txt"]
+		return a.test && a.inputs[binDir+"app_test"] != ws.sources["app_test.sh"] || isRunfile && data != ws.sources["gen.txt"]
 	})
 	excuse = cmp.Or(excuse, noAnswers.when(len(answers) == 0), oldRunfile.when(edited), expanded.when(ws.templates))
 	q.hold(c, r, excuse, func(l *ledger) truth {

@@ -23,7 +23,7 @@ type episode struct {
 	sharp    bool
 	plot     *plot
 	rank     int  // that a claim narrows the draw to
-	narrowed bool // the farm has taken the profile of that rank
+	narrowed bool // the farm has taken the profile of that rank, or the class of that rank is its largest
 	order    build.StandingOrder
 	key      string   // of the account that asks the checkers
 	keys     []string // that, and a colleague's
@@ -81,6 +81,7 @@ func (w *world) playAll() {
 		w.playRing()
 	case shapePersistent:
 		w.playScenes(slices.Concat(hidings, swaps))
+		w.playWeakerBuilds()
 		w.playPersistent(*promiseSteps)
 	default:
 		w.playDeck()
@@ -209,9 +210,16 @@ func (e *episode) prepareWorkers() (undo func()) {
 		e.rank = equipped
 	}
 	var changed []*machine
+	tools := genuine.SandboxOCI
 	switch {
 	case e.lie == claimClass:
 		changed = slices.DeleteFunc(slices.Clone(e.machines), func(m *machine) bool { return m.rank < e.rank })
+		// The farm leaves a small class out, unless no class is larger.
+		if e.lane == build.LaneHouse && e.workers-len(changed) > len(changed) && !e.maybe(3, "the others are alike") {
+			e.narrowed = true
+			tools = ownTools
+			changed = slices.DeleteFunc(slices.Clone(e.machines), func(m *machine) bool { return m.rank >= e.rank })
+		}
 	case e.lie == claimProfile && e.setProfile(e.rank):
 		e.narrowed = true
 		return func() { e.setProfile(usual) }
@@ -228,7 +236,7 @@ func (e *episode) prepareWorkers() (undo func()) {
 			changed = append(changed, e.machines[i])
 		}
 	}
-	e.retool(genuine.SandboxOCI, changed...)
+	e.retool(tools, changed...)
 	return func() { e.retool(genuine.SandboxNative, changed...) }
 }
 

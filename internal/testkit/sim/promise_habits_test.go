@@ -296,7 +296,7 @@ func (e *episode) question(honest bool) question {
 	if e.counts() {
 		q.lies = []lie{e.lie}
 	}
-	if e.lie == claimClass && !e.wasTold() {
+	if e.lie == claimClass && !e.wasTold() && !e.narrowed {
 		q.sound = e.verifiesAll()
 	}
 	return q

@@ -11,8 +11,8 @@ const (
 	expanded limit = "only the gate's graph explains a file that Bazel expanded"
 	// noWorkspace is a source among a tool's runfiles. Its path does not show that it is a source.
 	noWorkspace limit = "the page has no workspace in which to find a runfile"
-	// oldRunfile is a source among a test's runfiles that has been edited since the test ran.
-	oldRunfile   limit = "the workspace has another version of a test's script"
+	// oldRunfile is a source among the runfiles of a test or a tool that has been edited since the command ran.
+	oldRunfile   limit = "the workspace has another version of a runfile"
 	ofAColleague limit = "the build may be a colleague's"
 	noAnswers    limit = "the farm has given no answer"
 	oldTest      limit = "Bazel has kept a test's result from another id"
@@ -37,7 +37,7 @@ func (l limit) explains(r reply) bool {
 	case expanded:
 		return strings.Contains(r.text, "version.h")
 	case oldRunfile:
-		return strings.Contains(r.text, "app_test.runfiles")
+		return strings.Contains(r.text, "app_test.runfiles") || strings.Contains(r.text, "gen.runfiles")
 	case noWorkspace:
 		return strings.Contains(r.text, "gen.txt")
 	}

@@ -3,6 +3,8 @@ package sim
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -53,5 +55,31 @@ func TestAWorkerOnASlowLineKeepsItsAssignments(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// A seller with 1 Mbit/s was fined for late reveals. The news that bidding had closed waited behind the inputs of her
+// other builds.
+func TestASellerOnASlowLineRevealsHerBidsInTime(t *testing.T) {
+	longtest.Slow(t)
+	if ranApart(t) {
+		return
+	}
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+	inBubble(t, func(t *testing.T, dir string) {
+		w := newUnplayedWeek(newTroubledFleet(random), random)
+		w.mishaps = []mishaps{{}}
+		inUnequalFarm(t, dir, poolMarket, w.fleet, func() float64 { return 1 }, func(f *unequalFarm) {
+			w.unequalFarm = f
+			w.setLinks(false)
+			chores := newChores(random, "burst", 2*burstBuilds, 20*time.Second)
+			for i := range chores { // these inputs are small enough to be sent with an assignment
+				chores[i].sources = w.newDir()
+				writeFile(filepath.Join(chores[i].sources, "input"), string(mix([]byte{byte(i)}, 100<<10)))
+			}
+			w.submit(chores)
+			w.countLostStake()
+		})
+		w.check(t)
 	})
 }

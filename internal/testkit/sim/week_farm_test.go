@@ -134,18 +134,15 @@ func (s *seller) Run(ctx context.Context, spec sandbox.Spec) (sandbox.Result, er
 	if spec.Limits.MemoryBytes > s.memoryBytes {
 		return sandbox.Result{Status: sandbox.OOM, RunNanos: int64(time.Millisecond)}, nil
 	}
-	began := time.Now()
 	result, err := s.compute(ctx, work.Seconds()*s.noise(), spec.Limits)
-	s.mu.Lock()
-	s.cost += s.costOf(int(max(1, spec.Limits.CPUMillis/1000)), cmp.Or(time.Duration(result.RunNanos), time.Since(began)))
-	s.mu.Unlock()
 	if err != nil || result.Status != sandbox.Exited {
 		return result, err
 	}
 	return result, os.WriteFile(filepath.Join(spec.OutputDir, spec.Outputs[0]), []byte(strings.Join(spec.Argv, " ")), 0o644)
 }
 
-// compute waits until some seconds of work are done, or until the time limit.
+// compute waits until some seconds of work are done, or until the time limit. The seller's cost is that of the
+// core-seconds that the command got: commands that share a processor do not make it cost twice.
 //
 // In a rate pool a worker reads from /proc how long a command has waited for processors, and does not count that time.
 // No process exists here, so compute takes the time off itself.
@@ -154,11 +151,18 @@ func (s *seller) compute(ctx context.Context, work float64, limits sandbox.Limit
 	s.addDemand(s.usable(processors))
 	defer s.addDemand(-s.usable(processors))
 	began := time.Now()
-	for done := 0.0; ; {
+	done := 0.0
+	alone := func() time.Duration { return inSeconds(done / s.pace(processors, s.usable(processors))) }
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cost += s.costOf(s.usable(processors), alone())
+	}()
+	for ctx.Err() == nil {
 		ran := time.Since(began)
 		var waited time.Duration
 		if limits.QuotaMillis > 0 {
-			waited = max(0, ran-inSeconds(done/s.pace(processors, s.usable(processors))))
+			waited = max(0, ran-alone())
 		}
 		s.mu.Lock()
 		pace := s.pace(processors, s.demand)
@@ -176,10 +180,10 @@ func (s *seller) compute(ctx context.Context, work float64, limits sandbox.Limit
 		case <-time.After(min(needed, allowed)):
 		case <-changed:
 		case <-ctx.Done():
-			return sandbox.Result{}, ctx.Err()
 		}
 		done += pace * (time.Since(began) - ran).Seconds()
 	}
+	return sandbox.Result{}, ctx.Err()
 }
 
 func inSeconds(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }

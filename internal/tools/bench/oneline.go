@@ -13,8 +13,7 @@ import (
 	"regexp"
 	"text/tabwriter"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // This file times gavel bazel. It is compared with a proxy and the gate by hand, and with Bazel alone if there is nothing to do.
@@ -140,7 +139,7 @@ func (b oneLineBench) bazelAlone(ctx context.Context) ([]byte, error) {
 
 // byHand builds through the running proxy, and pipes Bazel's graph into the gate.
 func (b oneLineBench) byHand(ctx context.Context) ([]byte, error) {
-	id := uuid.NewString()
+	id := uuid.NewV4().String()
 	said, err := b.ws.bazel(ctx, b.arguments("--build_request_id="+id)...).CombinedOutput()
 	if err != nil {
 		return said, err

@@ -10,6 +10,7 @@ private: true
 publicLog: false
 
 # With true the chart founds no farm. Its first coordinator waits for gavel restore.
+# Without it, the chart refuses to install beside the keys of a farm whose volumes are gone.
 restore: false
 
 # The end of the names in this cluster's DNS. Coordinators keep their names for life, so do not change it later.

@@ -77,6 +77,7 @@ type release struct {
 	hpa            *autoscaling.HorizontalPodAutoscaler
 	keda           *scaledObject
 	monitor        *serviceMonitor
+	notes          string
 }
 
 // decode refuses what the API server's strict validation does: unknown and repeated fields, and wrong types.
@@ -124,10 +125,10 @@ func add[T any](objects map[string]*T, name string) *T {
 }
 
 // render renders the chart as the release gavel in the namespace farm, with an image and these values.
-func render(values string) (*release, error) { return renderOver(nil, values) }
+func render(values string) (*release, error) { return renderOver(nil, values, cluster{}) }
 
 // renderOver takes other defaults than the chart's, as helm upgrade --reuse-values does.
-func renderOver(defaults []byte, values string) (*release, error) {
+func renderOver(defaults []byte, values string, in cluster) (*release, error) {
 	chart, err := loader.Load("../gavel")
 	if err != nil {
 		return nil, err
@@ -141,12 +142,13 @@ func renderOver(defaults []byte, values string) (*release, error) {
 	if err := toJSON.Unmarshal([]byte(strings.ReplaceAll(values, "\t", " ")), &given); err != nil {
 		return nil, err
 	}
-	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: "gavel", Namespace: "farm", IsInstall: true}, nil)
+	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: "gavel", Namespace: "farm", IsInstall: !in.upgrade, IsUpgrade: in.upgrade}, nil)
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.Engine{Strict: true}.Render(chart, all)
+	files, err := engine.Engine{Strict: true, CustomTemplateFuncs: map[string]any{"lookup": in.lookup}}.Render(chart, all)
 	r := &release{services: map[string]*core.Service{}, accounts: map[string]*core.ServiceAccount{}, roles: map[string]*rbac.Role{}}
+	r.notes = files["gavel/templates/NOTES.txt"]
 	for name, text := range files {
 		for documents := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); strings.HasSuffix(name, ".yaml"); {
 			document, err := documents.Read()
@@ -299,7 +301,7 @@ func TestTheValuesOfTheReleasedChartAreEnough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := renderOver(released, `{store: {url: "s3://b?endpoint=https://s3.invalid", secret: s3}, autoscaler: {kind: keda, prometheus: "http://prometheus.invalid"}}`)
+	r, err := renderOver(released, `{store: {url: "s3://b?endpoint=https://s3.invalid", secret: s3}, autoscaler: {kind: keda, prometheus: "http://prometheus.invalid"}}`, cluster{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -327,8 +329,8 @@ func TestSizesAndRetentionReachTheNodes(t *testing.T) {
 
 func TestBadValuesAreRefused(t *testing.T) {
 	for values, want := range map[string]string{
-		`{image: ""}`:                       "image",
-		`{store: {url: /blobs, secret: s}}`: "url",
+		`{image: ""}`:                                                   "image",
+		`{store: {url: /blobs, secret: s}}`:                             "url",
 		`{store: {url: "s3://b?endpoint=https://s3.invalid"}}`:          "store.secret",
 		`{coordinators: {replicas: 10}}`:                                "replicas",
 		`{workers: {slot: 4}}`:                                          "slot",

@@ -82,8 +82,7 @@ func Main() {
 	if !order.Clock { // with a clock, the tracer stays on one thread until the end
 		runtime.UnlockOSThread()
 	}
-	var launch launchError
-	if errors.As(err, &launch) {
+	if launch, ok := errors.AsType[launchError](err); ok {
 		code, line := sandbox.LaunchFailure(order.Argv[0], launch.err)
 		if order.Apart {
 			report(unlaunchedLine(sandbox.LaunchDetail(line)))

@@ -2,6 +2,7 @@ package box
 
 import (
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"unsafe"
 
@@ -112,8 +113,8 @@ func endAll() error {
 
 // clear unmounts the mounts of the plan's command. The runner can still read the command's files.
 func (p *Plan) clear() error {
-	for i := len(p.Own) - 1; i >= 0; i-- {
-		switch s := p.Own[i]; s.Op {
+	for _, s := range slices.Backward(p.Own) {
+		switch s.Op {
 		case Tmpfs, Overlay, Copy:
 			if err := unix.Unmount(s.Target, unix.MNT_DETACH); err != nil {
 				return &setupError{"unmounting /" + s.Target, err}

@@ -20,6 +20,7 @@ import (
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/packageregistry"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
@@ -130,6 +131,7 @@ func releaseTable() map[string]evidenceRow {
 // The first line promised more than the proof held, and some honest releases failed. This is the part of the table of
 // evidence for releases. A checker without a clone must never say plainly "verified".
 func TestAllCheckersGiveTheSameAnswersOnAReleaseToo(t *testing.T) {
+	longtest.Slow(t)
 	for name, row := range releaseTable() {
 		t.Run(name, func(t *testing.T) {
 			p := row.publish(t)

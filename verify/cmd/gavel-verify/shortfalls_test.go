@@ -18,6 +18,7 @@ import (
 	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
 	"gavel/raftfsm/build"
@@ -260,6 +261,7 @@ func TestEachShortfallHasARow(t *testing.T) {
 
 // Without flags, each form passed any genuine file of any farm. The forms also counted a trial farm differently.
 func TestEachFormGivesTheAnswerOfTheRow(t *testing.T) {
+	longtest.Slow(t)
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}

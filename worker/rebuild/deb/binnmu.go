@@ -13,17 +13,18 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // binNMUForm matches the version suffix of a binary-only rebuild (binNMU), which the archive built again from an
 // unchanged source.
-var binNMUForm = regexp.MustCompile(`\+b[0-9]+$`)
+var binNMUForm = lazyregexp.New(`\+b[0-9]+$`)
 
 // changelogForm matches the changelog files of a package. The entry of a rebuild is in a
 // file of its own, named after the architecture (dh_installchangelogs).
-var changelogForm = regexp.MustCompile(`^usr/share/doc/[^/]+/changelog[^/]*\.gz$`)
+var changelogForm = lazyregexp.New(`^usr/share/doc/[^/]+/changelog[^/]*\.gz$`)
 
 // entryFile is the name of the file, next to the source, that contains the changelog entry of a binary-only rebuild.
 const entryFile = "binary-only-changelog"

@@ -8,19 +8,19 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/api/action"
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
 
 // The names and versions that Debian Policy 5.6.1, 5.6.7 and 5.6.12 allow.
 var (
-	nameForm    = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+$`)
-	versionForm = regexp.MustCompile(`^([0-9]+:)?[0-9][A-Za-z0-9.+~-]*$`)
+	nameForm    = lazyregexp.New(`^[a-z0-9][a-z0-9+.-]+$`)
+	versionForm = lazyregexp.New(`^([0-9]+:)?[0-9][A-Za-z0-9.+~-]*$`)
 )
 
 // ErrPackage is wrapped if the archive does not have the package, or the package cannot be
@@ -135,7 +135,7 @@ func parsePackage(stanza string) (*Package, error) {
 	}
 	for _, x := range []struct {
 		value string
-		form  *regexp.Regexp
+		form  *lazyregexp.Regexp
 	}{{p.Name, nameForm}, {p.Source, nameForm}, {p.Version, versionForm}, {p.SourceVersion, versionForm}, {p.Architecture, nameForm}} {
 		if !x.form.MatchString(x.value) {
 			return nil, fmt.Errorf("%q is not a valid package name, version or architecture", x.value)

@@ -13,13 +13,13 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/sumdb/dirhash"
 
 	"gavel/api/action"
+	"gavel/internal/base/lazyregexp"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -27,7 +27,7 @@ import (
 // versionForm matches a version of Go as in its module, such as 1.26.8 or 1.27rc1. Go 1.21
 // is the first whose releases can be reproduced, and since then the first release of a line
 // is 1.N.0.
-var versionForm = regexp.MustCompile(`^1\.(2[1-9]|[3-9][0-9]|[1-9][0-9]{2})(\.[0-9]{1,3}|rc[0-9]{1,2}|beta[0-9]{1,2})$`)
+var versionForm = lazyregexp.New(`^1\.(2[1-9]|[3-9][0-9]|[1-9][0-9]{2})(\.[0-9]{1,3}|rc[0-9]{1,2}|beta[0-9]{1,2})$`)
 
 // ErrToolchain is wrapped if the toolchain does not exist or its module is malformed.
 var ErrToolchain = errors.New("the Go toolchain cannot be rebuilt")

@@ -3,8 +3,6 @@ examples 'gavel version'
 examples 'gavel logout'
 examples 'gavel worker rate'
 examples 'gavel treasurer folder'
-rm -r bank
-examples 'gavel treasurer' 'bank init'
 
 examples 'gavel keys new' 'gavel keys new'
 examples 'gavel keys show'

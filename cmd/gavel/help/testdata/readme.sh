@@ -2,8 +2,14 @@
 excuse README 'make demo' 'it builds gavel and runs gavel demo, as long.sh does'
 excuse README 'make test' 'it would run the tests again'
 excuse README 'make build' 'the test has built the program already'
-excuse README --machines 'it is a step in a farm of several machines, which a journey runs'
+excuse README '--machines 7' 'it is a step in a farm of several machines, which a journey runs'
+excuse README '--machines 4' 'it is a step in a farm of several machines, which a journey runs'
+excuse README --stake 'it is a step in a farm of several machines, which a journey runs'
 excuse README --join 'it is a step in a farm of several machines, which a journey runs'
+excuse README 'treasurer run' 'it is a step in a farm of several machines, which a journey runs'
+excuse README --open 'it is a step in a farm of several machines, which a journey runs'
+excuse README 'payout all' 'it is a step in a farm of several machines, which a journey runs'
+excuse README 'gavel statement' 'it is a step in a farm of several machines, which a journey runs'
 
 mkdir -p clone/testdata && cd clone
 cp -R "$REPOSITORY/testdata/projects" testdata && cp "$REPOSITORY/.gitignore" .

@@ -6,9 +6,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/lazyregexp"
 )
 
 // maxNesting limits the nesting depth of parentheses, and so the parser's stack.
@@ -31,7 +32,7 @@ type Marker struct {
 type Operand struct{ Variable, Text string }
 
 var (
-	token       = regexp.MustCompile(`^('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z_][A-Za-z0-9_.]*)`)
+	token       = lazyregexp.New(`^('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z_][A-Za-z0-9_.]*)`)
 	comparisons = []string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}
 )
 

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -105,12 +106,7 @@ func writableBelow(dirs ...string) attempt {
 
 func writableNamed(dir string, names ...string) attempt {
 	return walkWritable([]string{dir}, func(name string) bool {
-		for _, n := range names {
-			if n == name {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(names, name)
 	})
 }
 

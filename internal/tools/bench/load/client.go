@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api/farmtls"
 	"gavel/cas/grpctuning"
 )
 
@@ -37,7 +38,7 @@ type client struct {
 const maxBatch = 3 << 20
 
 func dial(address string) (*client, error) {
-	conn, err := grpc.NewClient(address, grpctuning.Client(grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	conn, err := grpc.NewClient(address, grpctuning.Client(farmtls.Loopback(address), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		return nil, err
 	}

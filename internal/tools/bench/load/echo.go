@@ -26,7 +26,7 @@ func startEcho() (*echo, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &echo{server: grpc.NewServer(grpctuning.Server()...)}
+	e := &echo{server: grpc.NewServer(grpctuning.Server(true)...)}
 	bspb.RegisterByteStreamServer(e.server, e)
 	go func() { _ = e.server.Serve(l) }() // it ends with Stop
 	if e.client, err = dial(l.Addr().String()); err != nil {

@@ -3,7 +3,8 @@
 {{- if ne .Values.autoscaler.kind "none" }}
 {{- $atOnce = .Values.autoscaler.max }}
 {{- end }}
-# It makes and renews the workers' invitation. It is logged in as the admin, so kubectl exec runs the admin's commands in it.
+# It makes and renews the workers' invitation, and writes down for Helm's notes what the farm lacks.
+# It is logged in as the admin, so kubectl exec runs the admin's commands in it.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -38,6 +39,7 @@ spec:
           env:
             - {name: HOME, value: /data}
             - {name: GAVEL_FARM, value: {{ include "gavel.address" . | quote }}}
+            - {name: GAVEL_KUBERNETES, value: {{ quote .Release.Name }}}
           resources:
             requests: {cpu: 10m, memory: 64Mi}
           securityContext: {{ include "gavel.unprivileged" . }}

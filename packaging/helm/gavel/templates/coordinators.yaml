@@ -7,6 +7,7 @@
 {{- if and .Values.store.url (not (or .Values.store.secret $role)) }}
 {{- fail "the store has no credentials: name a Secret in store.secret, or a role in serviceAccount.annotations" }}
 {{- end }}
+{{- include "gavel.refuseLostFarm" . }}
 {{- $certificate := get .Values "tlsSecret" }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -58,9 +59,8 @@ spec:
           env:
             - {name: HOME, value: /data}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            {{- if get .Values "restore" }}
-            - {name: GAVEL_KEY, valueFrom: {secretKeyRef: {name: {{ .Release.Name }}-keys, key: admin.key}}}
-            {{- end }}
+            # For gavel restore. A new farm has no key yet.
+            - {name: GAVEL_KEY, valueFrom: {secretKeyRef: {name: {{ .Release.Name }}-keys, key: admin.key, optional: {{ not (get .Values "restore") }}}}}
           resources: {{ toJson .Values.coordinators.resources }}
           securityContext: {{ include "gavel.unprivileged" . }}
           volumeMounts:
@@ -82,7 +82,7 @@ spec:
             {{- end }}
             {{- end }}
             - {{ get .Values "publicAddress" | default (include "gavel.address" .) | printf "--public-address=%s" | quote }}
-            {{- if .Values.publicLog }}
+            {{- if get .Values "publicLog" }}
             - --public-log
             {{- end }}
             {{- if $certificate }}

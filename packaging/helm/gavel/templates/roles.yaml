@@ -7,14 +7,18 @@
 {{- $claims = append $claims (printf "data-%s" (last $pods)) }}
 {{- end }}
 {{- /* Each rule names its objects. That holds for create too, because gavel creates by server-side apply. */}}
+{{- $keysRule := dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list $keys) }}
+{{- $podsRule := dict "apiGroups" (list "") "resources" (list "pods") "resourceNames" $pods }}
+{{- $claimsRule := dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "resourceNames" $claims "verbs" (list "get") }}
+{{- $setRule := dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list (printf "%s-coordinator" $release)) "verbs" (list "get") }}
 {{- $rules := dict
-  "coordinator" (list
-    (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list $keys) "verbs" (list "get" "create" "patch"))
-    (dict "apiGroups" (list "") "resources" (list "pods") "resourceNames" $pods "verbs" (list "get" "patch" "delete"))
-    (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "resourceNames" $claims "verbs" (list "get"))
-    (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list (printf "%s-coordinator" $release)) "verbs" (list "get")))
-  "admin" (list
-    (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list $keys) "verbs" (list "get"))
+  "coordinator" (list $claimsRule $setRule
+    (merge (dict "verbs" (list "get" "create" "patch")) $keysRule)
+    (merge (dict "verbs" (list "get" "patch" "delete")) $podsRule))
+  "admin" (list $claimsRule $setRule
+    (merge (dict "verbs" (list "get" "patch")) $keysRule)
+    (merge (dict "verbs" (list "get")) $podsRule)
+    (dict "apiGroups" (list "apps") "resources" (list "deployments") "resourceNames" (list (printf "%s-worker" $release)) "verbs" (list "get"))
     (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list (printf "%s-invitations" $release)) "verbs" (list "get" "create" "patch")))
 }}
 {{- range $component, $own := $rules }}

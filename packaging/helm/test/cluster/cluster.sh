@@ -91,7 +91,7 @@ isolate() {
 	(
 		enter_cgroups "gavel-kubernetes-${WORK##*.}" >"$WORK/cgroups"
 		exec env -i PATH="$PATH" WORK="$WORK" TOOLS="$TOOLS" DEBIAN="$DEBIAN" HOME="$WORK/home" TMPDIR="$WORK/tmp" KUBECONFIG="$WORK/kubeconfig" GOGC=300 \
-			timeout --foreground -s KILL 45m unshare --net --mount --pid --uts --ipc --cgroup --fork --mount-proc --kill-child bash "$0" "$@"
+			timeout --foreground -s KILL 60m unshare --net --mount --pid --uts --ipc --cgroup --fork --mount-proc --kill-child bash "$0" "$@"
 	)
 	exit
 }
@@ -179,7 +179,7 @@ make_volumes() {
 	{
 		echo '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks, annotations: {storageclass.kubernetes.io/is-default-class: "true"}},
   provisioner: kubernetes.io/no-provisioner, allowVolumeExpansion: true}'
-		for number in {1..20}; do
+		for number in {1..30}; do
 			mkdir -p "volumes/$number"
 			echo "---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: disk$number}, spec: {storageClassName: disks, capacity: {storage: 100Gi}, accessModes: [ReadWriteOnce],

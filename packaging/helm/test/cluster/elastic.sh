@@ -53,7 +53,36 @@ follow() {
 
 admin() { kubectl exec deploy/gavel-admin -- gavel "$@"; }
 invitation() { kubectl get secret gavel-invitations -o 'jsonpath={.data.worker}' | base64 -d; }
+has_invitation() { [[ $(invitation) ]]; }
 logged() { kubectl logs "$1" --all-containers --ignore-errors | grep -e "$2"; }
+
+# says TEXT COMMAND…: wants the text in what the command prints, whatever its status. It leaves that in $WORK/said.
+says() {
+	"${@:2}" >"$WORK/said" 2>&1 || true
+	grep -qF -e "$1" "$WORK/said" || { cat "$WORK/said"; false; }
+}
+
+# obey FROM TO: types the indented lines of $WORK/said, from the line that matches FROM to the one that matches TO.
+obey() { sed -n "/$1/,/$2/s/^  //p" "$WORK/said" | sed 's/\bBACKUP\b/monday.tar/; s/\bOPERATOR\b/acme/' | quietly laptop; }
+
+install_chart() { typed "Install on Kubernetes" | sed -n "/^helm/{${1:-};p}" | laptop; }
+upgrade_chart() { laptop <<<"helm upgrade gavel packaging/helm/gavel --reset-then-reuse-values $*"; }
+
+lose_all_volumes() {
+	helm uninstall gavel --wait --cascade foreground >/dev/null
+	kubectl delete pvc --all >/dev/null
+}
+
+# lose_volumes NUMBER…: the coordinators get empty volumes, while the release stays.
+lose_volumes() {
+	kubectl delete pvc "${@/#/data-gavel-coordinator-}" --wait=false >/dev/null
+	kubectl delete pod "${@/#/gavel-coordinator-}" >/dev/null
+}
+
+# refuses INVITATION: wants that a worker cannot join with it.
+refuses() {
+	says 'was revoked' kubectl exec deploy/gavel-worker -- gavel worker join "${1##* }" --dir "/data/refused-$RANDOM"
+}
 
 # members COUNT: waits until no change of the coordinators is under way, and counts them.
 members() {
@@ -105,23 +134,45 @@ stop_building() {
 	say "$(built) builds, and none has failed"
 }
 
-# The farm of this step is deleted with its volumes. Its Secrets stay, so the next step is a new install beside them.
+# This farm has prices. It serves the next two steps too.
 correct_a_typo() {
 	say "A mistyped image is corrected"
 	typed "Install on Kubernetes" | sed 's|gavel:new --atomic|localhost/gavle:new|' | quietly laptop
 	kubectl wait pod/gavel-coordinator-0 --for=create --timeout=5m >/dev/null
 	kubectl wait pod/gavel-coordinator-0 --for='jsonpath={.status.initContainerStatuses[0].state.waiting.reason}=ImagePullBackOff' --timeout=5m >/dev/null
-	quietly laptop <<<'helm upgrade gavel packaging/helm/gavel --set image=gavel:new --wait'
+	says 'THE FARM CANNOT BUILD YET' upgrade_chart --set image=gavel:new,private=false --wait
 	await "the farm has three coordinators" members 3
-	kubectl get secret gavel-keys -o 'jsonpath={.data.admin\.key}' >"$WORK/first-key"
-	helm uninstall gavel --wait --cascade foreground >/dev/null
-	kubectl delete pvc --all >/dev/null
+	obey 'CANNOT BUILD YET' 'cluster invite'
+}
+
+read_what_the_farm_lacks() {
+	say "The notes and the status say what the farm lacks"
+	await "the notes follow the farm" says 'founded with prices' upgrade_chart --set private=true --dry-run=server
+	grep -q '^pool default cannot build' "$WORK/said" || fail "the notes lack the farm's word: $(sed -n '/^NOTES:/,$p' "$WORK/said")"
+	kubectl label --overwrite namespace farm pod-security.kubernetes.io/enforce=baseline >/dev/null 2>&1
+	kubectl delete pod -l app.kubernetes.io/component=worker >/dev/null
+	says 'THE FARM CANNOT BUILD: the namespace' upgrade_chart --set autoscaler.kind=hpa
+	cp "$WORK/said" "$WORK/notes"
+	await "the status names the refusal" says 'violates PodSecurity' admin cluster status
+	cp "$WORK/notes" "$WORK/said"
+	obey 'THE FARM CANNOT BUILD:' 'rollout restart'
+	kubectl rollout status deploy/gavel-worker --timeout=5m >/dev/null
+	await "the status has no fault" admin cluster status --check
+}
+
+begin_anew() {
+	say "All volumes are lost, and the admin begins anew"
+	local key
+	key=$(kubectl get secret gavel-keys -o 'jsonpath={.data.admin\.key}')
+	lose_all_volumes
+	says 'this farm is lost' install_chart
+	obey 'To begin anew' 'delete secret'
+	grep -qF "$key" home/lost-keys-*.yaml || fail "the lost farm's key is not saved"
 }
 
 install_and_build() {
 	say "Install on Kubernetes"
-	typed "Install on Kubernetes" | sed -n '/^helm/p' | laptop >"$WORK/notes"
-	[[ $(kubectl get secret gavel-keys -o 'jsonpath={.data.former-1-admin\.key}') == "$(<"$WORK/first-key")" ]] || fail "the former farm's key is lost"
+	install_chart >"$WORK/notes"
 	say "Helm's notes"
 	sed -n '/^NOTES:/,$s/^  //p' "$WORK/notes" | sed 's/\bTOOLS\b/dir:tools/' | quietly laptop
 	quietly build first
@@ -166,35 +217,89 @@ lose_the_first_volume() {
 revoke_the_invitation() {
 	say "A revoked invitation is not renewed"
 	[[ $(invitation) != "$first_invitation" ]] || fail "the invitation was not renewed for the fourth worker"
-	! kubectl exec -i deploy/gavel-worker -- gavel worker join "${first_invitation##* }" --dir /data/second 2>"$WORK/printed" || fail "the replaced invitation still admits workers"
-	grep -q 'was revoked' "$WORK/printed" || fail "$(<"$WORK/printed")"
+	refuses "$first_invitation"
 	local revoked
 	revoked=$(invitation)
-	admin cluster invite --revoke "$revoked" 2>/dev/null
+	admin cluster invite --revoke "$(admin cluster invite --list --json | jq -r '.[] | select(.reusable) | .id')" 2>/dev/null
+	refuses "$revoked"
 	await "the renewal is refused" logged deploy/gavel-admin 'is not renewed'
 	[[ $(invitation) == "$revoked" ]] || fail "a revoked invitation was replaced"
 	kubectl delete secret gavel-invitations >/dev/null
-	await "there is a new invitation" kubectl get secret gavel-invitations
+	await "there is a new invitation" has_invitation
 }
 
-back_up_and_restore() {
-	local before recovery
-	stop_building
-	before=$(laptop <<<'gavel submit --detach --image tools --output out hello -- cp in out 2>/dev/null')
-	quietly laptop <<<"gavel wait $before"
+# A new pod must know the invitation that it replaces too.
+replace_the_invitation() {
+	say "A replaced invitation is refused"
+	local replaced
+	replaced=$(invitation)
+	await "the farm has one reusable invitation" one_invitation
+	kubectl delete secret gavel-invitations >/dev/null
+	kubectl delete pod -l app.kubernetes.io/component=admin >/dev/null
+	await "there is a new invitation" has_invitation
+	await "the farm has one reusable invitation" one_invitation
+	refuses "$replaced"
+}
+
+one_invitation() { [[ $(admin cluster invite --list --json | jq 'map(select(.reusable)) | length') == 1 ]]; }
+
+# back_up: remembers a build and the invitation that the backup has.
+back_up() {
+	backed_up_build=$(laptop <<<'gavel submit --detach --image tools --output out hello -- cp in out 2>/dev/null')
+	quietly laptop <<<"gavel wait $backed_up_build"
+	backed_up_invitation=$(invitation)
 	follow "Back up"
-	kubectl delete secret gavel-keys >/dev/null # as in a new cluster
-	follow "Restore"
+}
+
+# check_restored WORD: follows a restore, whose output is in $WORK/printed.
+check_restored() {
+	local recovery
 	recovery=$(grep -o 'cluster accept [0-9a-f]\{64\}' "$WORK/printed" | sed -n 1p)
 	await "the restored farm has three coordinators" members 3
 	quietly laptop <<-END
 		gavel $recovery
 		$(typed "Reach it from outside" | sed '/^gavel login/d')
-		gavel download $before -o restored
-		cmp hello/in restored/out
+		gavel download $backed_up_build -o restored-$1
+		cmp hello/in restored-$1/out
 	END
-	quietly build restored
+	quietly build "$1"
 	quietly laptop <<<'gavel audit'
+	quietly kubectl exec deploy/gavel-worker -- gavel $recovery
+	refuses "$backed_up_invitation"
+	one_invitation || fail "the restored farm has a further invitation: $(admin cluster invite --list)"
+	say "the restored farm has the earlier build, builds, and refuses the backup's invitation"
+}
+
+restore_in_place() {
+	back_up
+	say "The majority is lost, and then all volumes under the running release"
+	lose_volumes 1 2
+	await "the status names the lost majority" says 'gavel-coordinator-2 has an empty volume' admin cluster status
+	grep -q 'no majority: 1 of 3' "$WORK/said" || fail "$(<"$WORK/said")"
+	await "an empty pod names the lost majority" logged gavel-coordinator-1 'no majority: 1 of 3'
+	says 'lost its majority' laptop <<<'gavel cluster status'
+	lose_volumes 0
+	await "the first pod says that the farm is lost" logged gavel-coordinator-0 'this farm is lost'
+	says 'this farm is lost' admin cluster status
+	obey 'To restore it' 'To begin anew'
+	check_restored in-place
+}
+
+install_again_and_restore() {
+	back_up
+	say "All volumes are lost, and the chart is installed again"
+	lose_all_volumes
+	says 'add --set restore=true' install_chart
+	says 'The farm is not restored yet' install_chart 's/--atomic/--set restore=true/'
+	obey 'not restored yet' 'Give users'
+	check_restored again
+}
+
+restore_in_a_new_cluster() {
+	back_up
+	kubectl delete secret gavel-keys >/dev/null
+	follow "Restore"
+	check_restored elsewhere
 	helm uninstall gavel --wait --cascade foreground >/dev/null
 }
 
@@ -222,7 +327,10 @@ upgrade_the_release() {
 		export GAVEL_KEY=$(kubectl get secret gavel-keys -o 'jsonpath={.data.requester\.key}' | base64 -d)
 		gavel image add tools dir:tools
 	END
-	local before invited
+	local before invited replaced
+	replaced=$(invitation)
+	kubectl delete secret gavel-invitations >/dev/null # the released chart leaves its invitation valid
+	await "there is a new invitation" has_invitation
 	invited=$(invitation)
 	before=$(laptop <<<'gavel submit --detach --image tools --output out hello -- cp in out 2>/dev/null')
 	start_building upgrade
@@ -236,6 +344,7 @@ upgrade_the_release() {
 	[[ $(kubectl get pods -o 'jsonpath={.items[*].spec.containers[*].image}' | tr ' ' '\n' | sort -u) == gavel:new ]] || fail "a pod has the old image"
 	[[ $(kubectl get pod gavel-coordinator-0 -o json) == *--retain=90d* ]] || fail "a value is lost"
 	[[ $(invitation) == "$invited" ]] || fail "the workers' invitation was replaced before its time"
+	await "the invitation that the released chart has replaced is refused" refuses "$replaced"
 }
 
 show_pods() {
@@ -261,6 +370,8 @@ cp "$(command -v busybox)" home/tools/bin
 for program in sh cp cat; do ln -s busybox home/tools/bin/$program; done
 
 correct_a_typo
+read_what_the_farm_lacks
+begin_anew
 install_and_build
 first_invitation=$(invitation)
 log_in_from_outside
@@ -269,7 +380,11 @@ drain_a_node
 lose_the_first_volume
 follow "Enlarge the disks"
 revoke_the_invitation
-back_up_and_restore
+replace_the_invitation
+stop_building
+restore_in_place
+install_again_and_restore
+restore_in_a_new_cluster
 upgrade_the_release
 
 untyped=$(sed -n '/^## Install on Kubernetes/,$s/^##* //p' "$page" | grep -vxFf "$WORK/typed" || true)

@@ -53,8 +53,7 @@ func Busy(err error) bool {
 // Explain describes an error of a registry. If the registry lacks something, the
 // error wraps fs.ErrNotExist. If the registry refuses access, the error says what to do.
 func Explain(err error) error {
-	var answer *transport.Error
-	if errors.As(err, &answer) {
+	if answer, ok := errors.AsType[*transport.Error](err); ok {
 		switch answer.StatusCode {
 		case http.StatusNotFound:
 			return fmt.Errorf("the registry does not have this image: %w: %w", fs.ErrNotExist, err)

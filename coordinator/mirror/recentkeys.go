@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// confirmed caches for a few seconds which items a majority has stored and marked as used. One action looks up the same
-// blobs many times, and the cache lets all lookups but the first skip the peers.
-type confirmed struct {
+// recentKeys remembers the keys of items for a few seconds. One action looks up the same blobs many times, and so only
+// the first lookup asks the peers.
+type recentKeys struct {
 	mu     sync.Mutex // guards the fields below
 	roster <-chan struct{}
 	began  time.Time           // when the map `recent` was started
-	recent map[string]struct{} // the items confirmed since `began`
-	before map[string]struct{} // the items confirmed in the confirmedFor/2 before `began`
+	recent map[string]struct{} // the items added since `began`
+	before map[string]struct{} // the items added in the confirmedFor/2 before `began`
 }
 
 // age drops old entries, and all entries if the members have changed. The caller holds c.mu.
-func (c *confirmed) age(roster <-chan struct{}) {
+func (c *recentKeys) age(roster <-chan struct{}) {
 	now := time.Now()
 	switch passed := now.Sub(c.began); {
 	case roster != c.roster || passed >= confirmedFor:
@@ -26,8 +26,8 @@ func (c *confirmed) age(roster <-chan struct{}) {
 	}
 }
 
-// add records that a majority has the items. roster is the value of Members.Changed from before the peers were asked.
-func (c *confirmed) add(roster <-chan struct{}, keys ...string) {
+// add remembers items. roster is the value of Members.Changed from before the peers were asked.
+func (c *recentKeys) add(roster <-chan struct{}, keys ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.age(roster)
@@ -36,7 +36,7 @@ func (c *confirmed) add(roster <-chan struct{}, keys ...string) {
 	}
 }
 
-func (c *confirmed) has(roster <-chan struct{}, key string) bool {
+func (c *recentKeys) has(roster <-chan struct{}, key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.age(roster)
