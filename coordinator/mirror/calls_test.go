@@ -16,6 +16,7 @@ import (
 
 // callsDuring returns how many calls the nodes get because of a function.
 func callsDuring(nodes []*mirrortest.Node, do func()) (calls int64) {
+	synctest.Wait() // an earlier lookup has returned with its majority, and its last call may still be on the way
 	for _, n := range nodes {
 		calls -= n.Calls.Load()
 	}
