@@ -36,7 +36,7 @@ func (f *farms) path(name string) string { return filepath.Join(f.dir, name) }
 
 // beside returns the farms of another program, which end with those of f.
 func (f *farms) beside(program string) (*farms, error) {
-	other := &farms{gavel: program, dir: f.path("against"), workers: f.workers, addresses: map[string]string{}}
+	other := &farms{gavel: program, dir: f.path("against"), workers: f.workers, line: f.line, addresses: map[string]string{}}
 	f.stops = append(f.stops, other.stop)
 	return other, os.Mkdir(other.dir, 0o755)
 }

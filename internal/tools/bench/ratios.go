@@ -43,8 +43,6 @@ func buildsCommand() runner {
 	return func(ctx context.Context, f *farms) (err error) {
 		if o.trip != 0 && o.trip <= shortTrip {
 			return fmt.Errorf("-rtt must be more than %v", shortTrip)
-		} else if o.trip != 0 && o.against != "" {
-			return errors.New("-against and -rtt do not go together")
 		} else if o.trip != 0 {
 			if f.line, err = newLine(ctx, f); err != nil {
 				return fmt.Errorf("making two sites: %w", err)
@@ -191,7 +189,11 @@ func measureNear(ctx context.Context, o options, ws *workspace, doors map[string
 	if err := near.print(os.Stdout); err != nil {
 		return err
 	}
-	return printDistant(os.Stdout, near, far, o.trip, copySeconds)
+	if err := printDistant(os.Stdout, near, far, o.trip, copySeconds); err != nil || o.against == "" {
+		return err
+	}
+	fmt.Printf("\nAt a round trip of %v:\n", o.trip)
+	return far.printAgainst(os.Stdout)
 }
 
 // measure runs each build in each way, round after round. Rounds up to 0 are not counted. The
