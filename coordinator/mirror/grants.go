@@ -87,7 +87,7 @@ func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) er
 // has the grants.
 func (g grants) enqueue(carrier *Store, keys []string) func(ctx context.Context, here func() error) error {
 	via := cmp.Or(carrier, g.store)
-	var calls []*merged[*gavelv1.MirrorItem, quorumcall.Roster]
+	var calls []*cas.Merged[*gavelv1.MirrorItem, quorumcall.Roster]
 	parts := slices.Collect(slices.Chunk(keys, maxKeys))
 	if !g.store.mirror.roster().Alone() {
 		for _, part := range parts {
@@ -99,17 +99,17 @@ func (g grants) enqueue(carrier *Store, keys []string) func(ctx context.Context,
 		}
 	}
 	if carrier == nil {
-		via.takes.start()
+		via.takes.Start()
 	}
 	return func(ctx context.Context, here func() error) error {
 		for _, call := range calls {
-			call.start()
+			call.Start()
 		}
 		if err := here(); err != nil {
 			return g.store.wrapLocalError(err)
 		}
 		for i, call := range calls {
-			of, err := call.wait(ctx)
+			of, err := call.Wait(ctx)
 			if err != nil {
 				return err
 			}

@@ -19,9 +19,6 @@ const (
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.
 	usesPause = 20 * time.Millisecond
 	maxUses   = 1 << 16
-	// mergeWait is the longest that a call to the peers is held back while the previous call for the same Store is still
-	// running. During the wait, the items of other callers are added to the call.
-	mergeWait = 5 * time.Millisecond
 	// maxKeys limits the keys of one message. With the longest keys, that is about 1 MiB.
 	maxKeys = 4096
 	// partBytes is the size of each message in which a large item is sent. The constant `streams` is the maximum number of

@@ -141,8 +141,8 @@ type Store struct {
 
 	confirmed recentKeys // the items that a majority has stored and marked as used
 	taken     recentKeys // the items that a peer has sent to all, and that this machine has synced
-	takes     merger[*gavelv1.MirrorItem, quorumcall.Roster]
-	haves     merger[string, *quorumcall.Round[[]uint64]]
+	takes     cas.Merger[*gavelv1.MirrorItem, quorumcall.Roster]
+	haves     cas.Merger[string, *quorumcall.Round[[]uint64]]
 }
 
 // Add starts to mirror a store. retain is how long its unused items are kept; 0 means forever.
@@ -150,6 +150,8 @@ func (m *Mirror) Add(name string, local Local, retain time.Duration) *Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := &Store{mirror: m, name: name, local: local, retain: retain}
+	s.takes.MaxItems, s.takes.MaxBytes, s.takes.Run = maxKeys, batchBytes, s.offerItems
+	s.haves.MaxItems, s.haves.Run = maxKeys, s.haveByMajority
 	m.stores = append(m.stores, s)
 	return s
 }

@@ -46,9 +46,9 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	if s.Apart || slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) { // a large item may take minutes
 		wait = func(ctx context.Context) (quorumcall.Roster, error) { return s.offer(ctx, batch) }
 	} else {
-		wait = s.enqueue(batch.Items).wait
+		wait = s.enqueue(batch.Items).Wait
 	}
-	s.takes.start()
+	s.takes.Start()
 	if err := here(); err != nil {
 		return s.wrapLocalError(err)
 	}
@@ -60,15 +60,18 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 }
 
 // enqueue adds small items to the store's next call to the peers, and returns that call without starting it.
-func (s *Store) enqueue(items []*gavelv1.MirrorItem) *merged[*gavelv1.MirrorItem, quorumcall.Roster] {
+func (s *Store) enqueue(items []*gavelv1.MirrorItem) *cas.Merged[*gavelv1.MirrorItem, quorumcall.Roster] {
 	bytes := 0
 	for _, item := range items {
 		bytes += len(item.Content)
 	}
-	call, _ := s.takes.join(items, bytes, func(all []*gavelv1.MirrorItem) (quorumcall.Roster, error) {
-		return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: all})
-	})
+	call, _ := s.takes.Join(items, bytes)
 	return call
+}
+
+// offerItems performs a call of s.takes.
+func (s *Store) offerItems(items []*gavelv1.MirrorItem) (quorumcall.Roster, error) {
+	return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: items})
 }
 
 func itemKeys(items []*gavelv1.MirrorItem) []string {
@@ -137,15 +140,18 @@ func (s *Store) have(ctx context.Context, keys []string) *quorumcall.Round[[]uin
 	})
 }
 
+// haveByMajority performs a call of s.haves.
+func (s *Store) haveByMajority(keys []string) (*quorumcall.Round[[]uint64], error) {
+	r := s.have(s.mirror.life, keys)
+	defer r.Stop()
+	return r, await(s.mirror.life, r)
+}
+
 // haveMerged is like have, but shares the call with other callers. It returns the round when a majority has answered.
 // The caller must not change the round.
 func (s *Store) haveMerged(ctx context.Context, keys []string) (*quorumcall.Round[[]uint64], error) {
-	call, at := s.haves.join(keys, 0, func(all []string) (*quorumcall.Round[[]uint64], error) {
-		r := s.have(s.mirror.life, all)
-		defer r.Stop()
-		return r, await(s.mirror.life, r)
-	})
-	all, err := call.wait(ctx)
+	call, at := s.haves.Join(keys, 0)
+	all, err := call.Wait(ctx)
 	if err != nil {
 		return nil, err
 	}

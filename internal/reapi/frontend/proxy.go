@@ -24,13 +24,18 @@ type Proxy struct {
 	blobs   repb.ContentAddressableStorageClient
 	results repb.ActionCacheClient
 	streams bspb.ByteStreamClient
+	small   *smallReads
 	assets  assetProxy
 	server  *Server // nil if executions are also passed on to the farm
 }
 
 // NewProxy returns a proxy that forwards calls over conn. s executes actions, and may be nil.
 func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
-	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
+	blobs := repb.NewContentAddressableStorageClient(conn)
+	return &Proxy{
+		offers: repb.NewCapabilitiesClient(conn), blobs: blobs, results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn),
+		small: newSmallReads(blobs), assets: assetProxy{farm: conn}, server: s,
+	}
 }
 
 func (p *Proxy) memory() *Memory {
@@ -82,8 +87,8 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	return r, err
 }
 
-// UpdateActionResult implements repb.ActionCacheServer. It keeps a value receiver for compatibility.
-func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
+// UpdateActionResult implements repb.ActionCacheServer.
+func (p *Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
 	return p.results.UpdateActionResult(assurancepb.WithMetadata(assurancepb.AsClient(ctx), assurancepb.MetadataOf(ctx)), q)
 }
 
@@ -134,6 +139,9 @@ func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 		if taken, err := p.server.memory.read(q, to); taken {
 			return err
 		}
+	}
+	if taken, err := p.small.read(q, to); taken {
+		return err
 	}
 	from, err := p.streams.Read(to.Context(), q)
 	return pass(from, err, to.Send)

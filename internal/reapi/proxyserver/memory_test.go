@@ -90,8 +90,8 @@ func TestAProxyFetchesNothingThatHasPassedThroughIt(t *testing.T) {
 			"batch": {func(d cas.Digest) error {
 				return store.Fetch(ctx, []cas.Digest{d}, func(cas.Digest, io.Reader) error { return nil })
 			}, ""},
-			"twice":   {func(d cas.Digest) error { check(r.T, read(store, d)); return read(store, d) }, "Read"},
-			"late":    {func(d cas.Digest) error { time.Sleep(6 * time.Second); return read(store, d) }, "Read"},
+			"twice":   {func(d cas.Digest) error { check(r.T, read(store, d)); return read(store, d) }, "BatchReadBlobs"},
+			"late":    {func(d cas.Digest) error { time.Sleep(6 * time.Second); return read(store, d) }, "BatchReadBlobs"},
 			"image":   {func(d cas.Digest) error { return read(images, d) }, "Read"},
 			"missing": {func(d cas.Digest) error { _, err := store.Missing(ctx, []cas.Digest{d}); return err }, "FindMissingBlobs"},
 		} {
