@@ -12,19 +12,19 @@ import (
 const (
 	// toInline is passed instead of a target directory for a file that is returned in Result.Inline.
 	toInline = -1
+	// maxInlineFileBytes is the size of the largest inline file.
+	maxInlineFileBytes = 64 << 10
 	// inlineEntryBytes is added to the size of each inline file, as its overhead.
 	inlineEntryBytes = 128
 )
 
-// fitsInline reports whether a declared output goes to Result.Inline.
-func (c *collector) fitsInline(parent int, name string) bool {
-	var st unix.Stat_t
-	if c.inlineLeft > 0 && unix.Fstatat(parent, name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil &&
-		st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size <= c.inlineLeft-inlineEntryBytes {
-		c.inlineLeft -= st.Size + inlineEntryBytes
-		return true
+// reserveInline reports whether an entry goes to Result.Inline, and if so takes room for it there.
+func (c *collector) reserveInline(st *unix.Stat_t) bool {
+	if st.Mode&unix.S_IFMT != unix.S_IFREG || st.Size > min(maxInlineFileBytes, c.inlineLeft-inlineEntryBytes) {
+		return false
 	}
-	return false
+	c.inlineLeft -= st.Size + inlineEntryBytes
+	return true
 }
 
 // readInline adds an open file to the inline outputs.

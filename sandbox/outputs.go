@@ -218,7 +218,7 @@ func (c *collector) collect(base int, out string) error {
 		return err
 	}
 	defer unix.Close(parent)
-	if c.fitsInline(parent, name) {
+	if st := new(unix.Stat_t); unix.Fstatat(parent, name, st, unix.AT_SYMLINK_NOFOLLOW) == nil && c.reserveInline(st) { // it needs no directory
 		return c.entry(parent, toInline, name, out, 0)
 	}
 	above := filepath.Join(c.root, filepath.FromSlash(dir))
@@ -233,8 +233,10 @@ func (c *collector) collect(base int, out string) error {
 	if c.spec.Wide && out != "." && unix.Fstatat(to, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil {
 		return nil // the output was copied with its directory, and must not count against the limits twice
 	}
+	earlier := len(c.inline)
 	err = c.entry(parent, to, name, out, 0)
 	if errors.As(err, new(refusal)) {
+		c.inline = c.inline[:earlier]
 		return cmp.Or(c.remove(out), err)
 	}
 	return err
@@ -281,6 +283,9 @@ func (c *collector) entry(parent, to int, name, rel string, depth int) error {
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG:
+		if depth > 0 && c.reserveInline(&st) {
+			to = toInline
+		}
 		return c.file(parent, to, name, rel, st.Mode)
 	case unix.S_IFLNK:
 		return c.symlink(parent, to, name, rel)

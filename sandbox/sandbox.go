@@ -199,7 +199,7 @@ type Result struct {
 	LogTruncated bool
 }
 
-// InlineFile is a declared output that is returned in memory.
+// InlineFile is an output, or a file in an output directory, that is returned in memory.
 type InlineFile struct {
 	Path       string
 	Executable bool

@@ -140,8 +140,10 @@ const (
 	// keptAfterSettled is how long outputs stay after the farm stopped listing their
 	// build. The list may have come from a coordinator that lags behind.
 	keptAfterSettled = 10 * time.Minute
-	// inlineOutputBytes is how many bytes of one command's outputs stay in memory until the result is kept.
-	inlineOutputBytes = 64 << 10
+	// inlineOutputBytes is how many bytes of one command's small files stay in memory until the result is kept. The
+	// commands of a shift get less once they hold inlineShiftBytes together.
+	inlineOutputBytes = 1 << 20
+	inlineShiftBytes  = 16 << 20
 	// packedBytes is the largest total size of a result's files that are copied into a single pack file. A larger result
 	// stays a directory. Each file counts packedFileBytes extra, for the time that removing it takes.
 	packedBytes     = 4 << 20

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"gavel/api/action"
@@ -291,30 +290,4 @@ func (s *sandboxRunner) checkDependencies(ctx context.Context, a *action.Action)
 		return fmt.Errorf("%w: the action declares the dependency %s, which is not among its inputs", errUnfit, absent.URL)
 	}
 	return nil
-}
-
-// contents maps the digests of small blobs to their content in memory.
-type contents map[cas.Digest][]byte
-
-// inliningRunner wraps the sandbox runner of one job. It receives small outputs in memory, so that no files or
-// directories are created for them.
-type inliningRunner struct {
-	sandbox.Runner
-
-	mu    sync.Mutex
-	small contents // guarded by mu while commands run
-}
-
-// Run implements sandbox.Runner.
-func (r *inliningRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
-	if !s.Test && len(s.Reports) == 0 { // an annex takes its files from the disk
-		s.InlineBytes = inlineOutputBytes
-	}
-	res, err := r.Runner.Run(ctx, s)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, f := range res.Inline {
-		r.small[cas.OfSum(f.Sum, int64(len(f.Content)))] = f.Content
-	}
-	return res, err
 }

@@ -1,21 +1,25 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
+	"gavel/api/action"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
 // Workers that take outputs inline and workers that copy them must agree on every result.
 func TestInlineOutputsGiveTheSameResult(t *testing.T) {
-	paths, inlined := []string{"a", "bb", "d", "d/x", "d/e/y", "f/long/name", "g/z"}, 0
-	for seed := range uint64(150) {
+	paths, inlined, inDirectories := []string{"a", "bb", "d", "d/x", "d/e/y", "f/long/name", "g/z"}, 0, 0
+	for seed := range uint64(300) {
 		r, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
 		s := sandbox.Spec{Wide: r.IntN(2) == 0, Optional: r.IntN(2) == 0, Grace: 1, Limits: sandbox.Limits{DiskBytes: 1 + r.Int64N(3000)}}
 		for _, p := range paths {
@@ -32,7 +36,7 @@ func TestInlineOutputsGiveTheSameResult(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if r.IntN(3) > 0 {
+			if whole := seed%2 == 0 && strings.HasPrefix(p, "d/"); !whole && r.IntN(3) > 0 { // nested outputs are never inline
 				s.Outputs = append(s.Outputs, p)
 			}
 		}
@@ -49,6 +53,9 @@ func TestInlineOutputsGiveTheSameResult(t *testing.T) {
 			}
 			for _, f := range res.Inline {
 				inlined++
+				if !slices.Contains(s.Outputs, f.Path) {
+					inDirectories++
+				}
 				if bytes -= int64(len(f.Content)); bytes < 0 || status == sandbox.Timeout {
 					t.Errorf("seed %d: %s must not be inline", seed, f.Path)
 				}
@@ -60,8 +67,44 @@ func TestInlineOutputsGiveTheSameResult(t *testing.T) {
 			t.Errorf("seed %d:\ncopied %+v\ninline %+v", seed, got[0], got[1])
 		}
 	}
-	if inlined < 50 {
-		t.Errorf("only %d outputs were inline", inlined)
+	if inlined < 100 || inDirectories < 20 {
+		t.Errorf("only %d files were inline, %d of them in directories", inlined, inDirectories)
+	}
+}
+
+// collecting is a runner whose commands leave the directory that their first argument names.
+type collecting struct{ sandbox.Runner }
+
+func (collecting) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	res := sandbox.Result{Status: sandbox.Exited}
+	s.InlineBytes = 1 << 10
+	work, err := os.Open(s.Argv[0])
+	err = errors.Join(err, res.Collect(ctx, work, s), work.Close())
+	return res, err
+}
+
+// A row whose outputs are all inline leaves its directory to the next row.
+func TestARowInheritsNoDirectoryOfAnother(t *testing.T) {
+	s := Shift{Runner: collecting{}, OutputDir: t.TempDir(), AtOnce: 1, Inputs: func(context.Context, int) (string, func(), error) { return t.TempDir(), func() {}, nil }}
+	for _, sub := range []string{"one", "other"} {
+		dir := t.TempDir()
+		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "out", sub), 0o755), os.WriteFile(dir+"/out/file", []byte(sub), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		s.Rows = append(s.Rows, &action.Action{Root: sandbox.HostRoot, Argv: []string{dir}, Outputs: []string{"out"}, TimeoutMillis: 1000})
+	}
+	m, err := s.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, o := range m.Outputs {
+		if rest, ok := strings.CutPrefix(o.Path, action.RowOutputs(1)+"/"); ok {
+			got = append(got, rest)
+		}
+	}
+	if want := []string{"out", "out/file", "out/other"}; !slices.Equal(got, want) {
+		t.Errorf("the second row has %q, want %q", got, want)
 	}
 }
 

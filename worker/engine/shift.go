@@ -282,7 +282,7 @@ func (s *Shift) runRow(ctx context.Context, i int, dir string, maximum time.Dura
 	if err != nil {
 		return err
 	}
-	if len(p.Inline) > 0 && len(p.Inline) == len(spec.Outputs) {
+	if n := len(p.Inline); n > 0 && n == len(spec.Outputs) && n == len(p.Manifest.Outputs) { // a directory would be one more entry
 		*unused = out
 	}
 	if p.Manifest.Status.ResourceLimit() {
