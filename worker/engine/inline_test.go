@@ -72,6 +72,23 @@ func TestInlineOutputsGiveTheSameResult(t *testing.T) {
 	}
 }
 
+func TestARefusedDirectoryLeavesNoInlineFile(t *testing.T) {
+	dir := t.TempDir()
+	work, err := os.Open(dir)
+	err = errors.Join(err, os.Mkdir(dir+"/out", 0o755))
+	for _, name := range []string{"a", "out/b", "out/c", "out/d"} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), make([]byte, 300), 0o644))
+	}
+	res := sandbox.Result{Status: sandbox.Exited}
+	s := sandbox.Spec{Outputs: []string{"a", "out"}, OutputDir: t.TempDir(), InlineBytes: 1 << 20, Limits: sandbox.Limits{DiskBytes: 1000}}
+	if err := errors.Join(err, res.Collect(t.Context(), work, s), work.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if len(res.Inline) != 1 || res.Inline[0].Path != "a" || !slices.Equal(res.Missing, []string{"out"}) {
+		t.Errorf("%d files are inline, and %q are missing; want only a, and out", len(res.Inline), res.Missing)
+	}
+}
+
 // collecting is a runner whose commands leave the directory that their first argument names.
 type collecting struct{ sandbox.Runner }
 
