@@ -411,7 +411,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Executes:  true, // always true, so that a client without a key calls Execute and gets instructions in the error
 		Uploads:   n.capabilitiesHook(reapi, files),
 		Names:     files.names,
-		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
+		Stream:    reapi.Stream,
 	}))
 	n.startLoop(n.service.CallRoll) // stops before the gRPC server, so that workers cut off by the shutdown do not count as absent
 	n.startLoop(func(ctx context.Context) { n.service.CallAsked(ctx, n.outage.Asks()) })

@@ -129,7 +129,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	}
 	n.startLoop(func(ctx context.Context) { c.Service.Run(ctx, probed) })
 	n.startLoop(func(ctx context.Context) { s.removeBrokenUploads(ctx, direct, n.log) })
-	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
+	s.served.Store = remote.New(service, c.Service, s.dir)
 	if s.budget.Config().Bytes > 0 {
 		s.served.Store = diskbudget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
 	}

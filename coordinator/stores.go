@@ -54,10 +54,9 @@ type stores struct {
 	sweep     func(context.Context) (blobs int, bytes int64, err error)
 	rowsSwept atomic.Int64 // the last sweep of records has removed those from before this time, in Unix milliseconds
 
-	readsAtOnce int // how many blobs of a batch are read in parallel
-	access      *service.Blobs
-	mirror      *mirror.Mirror
-	results     *actioncache.Entries // the entries of the action cache
+	access  *service.Blobs
+	mirror  *mirror.Mirror
+	results *actioncache.Entries // the entries of the action cache
 }
 
 // directory holds the stores on this machine's disk.

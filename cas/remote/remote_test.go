@@ -68,7 +68,7 @@ func serve(t *testing.T, store cas.Store) (_ Service, stop func()) {
 	check(t, err)
 	g, s := grpc.NewServer(), server.New(server.Config{
 		Instances:   map[string]server.Instance{"main": {Store: store, Access: accounts}},
-		AccountFrom: func(context.Context) (none [32]byte, _ error) { return none, nil }, Log: quiet, ReadsAtOnce: AtOnce,
+		AccountFrom: func(context.Context) (none [32]byte, _ error) { return none, nil }, Log: quiet,
 	})
 	s.Register(g)
 	go g.Serve(l)

@@ -118,7 +118,8 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 		}
 	}
 	packs, read := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD), cas.ReadBulk(ctx, view.Store, ds)
-	err = cas.Parallel(ctx, max(s.config.ReadsAtOnce, 1), answers, func(ctx context.Context, a *repb.BatchReadBlobsResponse_Response) error {
+	readers := min(readsAtOnce, 1+len(ds)-len(read))
+	err = cas.Parallel(ctx, readers, answers, func(ctx context.Context, a *repb.BatchReadBlobsResponse_Response) error {
 		d, err := view.digest(a.Digest)
 		if a.Data = read[d]; err == nil && a.Data == nil {
 			a.Data, err = cas.ReadAll(ctx, view, d)

@@ -36,6 +36,9 @@ const (
 	offeredBatchBytes = clientMessageBytes / 2
 	// maxDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
 	maxDigests = 2 * cas.MaxMissingDigests
+	// readsAtOnce is how many blobs of a batch are read at the same time if the store cannot read them together. Each may
+	// need a round trip to a bucket or to another coordinator.
+	readsAtOnce = 64
 	// clientMessageBytes is the largest message that gRPC's clients take by default.
 	clientMessageBytes = 4 << 20
 	// resumeWindow is how long an interrupted upload waits for its continuation.

@@ -33,9 +33,6 @@ type Config struct {
 	Uploads func(context.Context) bool
 	// Names maps between BLAKE3 and SHA-256 digests. If it is nil, BLAKE3 is not supported.
 	Names *blake3names.Table
-	// ReadsAtOnce is how many blobs of a batch are read at the same time. 0 means one, which is
-	// best for a disk of this machine.
-	ReadsAtOnce int
 	// Executes says that the same address also executes actions, for GetCapabilities.
 	Executes bool
 	// Log receives the details of store failures. Callers learn only that the store failed.

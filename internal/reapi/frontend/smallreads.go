@@ -20,7 +20,7 @@ const (
 	batchReadBlobs = 256
 	batchReadBytes = 256 << 10
 	// batchReadTimeout ends a batch that the farm does not answer.
-	batchReadTimeout = 5 * time.Minute
+	batchReadTimeout = 30 * time.Second
 )
 
 // smallReads fetches the small blobs of concurrent downloads in one call. Bazel downloads each file of an output
@@ -33,18 +33,16 @@ func newSmallReads(farm repb.ContentAddressableStorageClient) *smallReads {
 	s := new(smallReads)
 	s.batches.MaxItems, s.batches.MaxBytes = batchReadBlobs, batchReadBytes
 	s.batches.Run = func(ds []*repb.Digest) (*repb.BatchReadBlobsResponse, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), batchReadTimeout) // it outlives a reader that gives up
+		// A batch belongs to no reader. All users of a proxy may read the same blobs, those of its account.
+		ctx, cancel := context.WithTimeout(context.Background(), batchReadTimeout)
 		defer cancel()
-		batch, err := farm.BatchReadBlobs(ctx, &repb.BatchReadBlobsRequest{Digests: ds})
-		if err == nil && len(batch.Responses) != len(ds) {
-			err = status.Errorf(codes.Internal, "the farm returned %d answers for %d blobs", len(batch.Responses), len(ds))
-		}
-		return batch, err
+		return farm.BatchReadBlobs(ctx, &repb.BatchReadBlobsRequest{Digests: ds})
 	}
 	return s
 }
 
-// read serves a ByteStream read if its blob is small, and is named by SHA-256 in the farm's main store.
+// read serves a ByteStream read if its blob is small, and is named by SHA-256 in the farm's main store. It leaves
+// the read to the caller if the batch has no answer for the blob.
 func (s *smallReads) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	name, zstd := cas.PlainName(q.ResourceName)
 	r, err := cas.ParseReadName(name)
@@ -53,15 +51,15 @@ func (s *smallReads) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (t
 	}
 	call, at := s.batches.Join([]*repb.Digest{r.Digest.Proto()}, int(r.Digest.Size))
 	batch, err := call.Wait(to.Context())
-	if err != nil {
-		return true, err
+	if err != nil || at >= len(batch.Responses) {
+		return false, nil // one blob can fail the whole batch
 	}
 	blob := batch.Responses[at] // a coordinator answers in the order of the request
-	if err := status.ErrorProto(blob.Status); err != nil {
-		return true, err
+	if blob.Status.GetCode() != int32(codes.OK) {
+		return true, status.ErrorProto(blob.Status)
 	}
 	if cas.Of(blob.Data) != r.Digest {
-		return true, status.Errorf(codes.DataLoss, "the farm returned other content for blob %s", r.Digest)
+		return false, nil
 	}
 	return true, sendBlob(q, to, r.Digest, blob.Data, zstd)
 }

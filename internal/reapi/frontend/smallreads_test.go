@@ -15,6 +15,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 )
@@ -23,7 +24,7 @@ import (
 type slowBatches struct {
 	*grpc.ClientConn
 	calls  atomic.Int64
-	change func(*repb.BatchReadBlobsResponse)
+	change func(*repb.BatchReadBlobsResponse) error
 }
 
 func (s *slowBatches) Invoke(ctx context.Context, method string, q, answer any, opts ...grpc.CallOption) error {
@@ -32,7 +33,7 @@ func (s *slowBatches) Invoke(ctx context.Context, method string, q, answer any, 
 		s.calls.Add(1)
 		time.Sleep(time.Millisecond)
 		if s.change != nil {
-			s.change(batch)
+			return s.change(batch)
 		}
 	}
 	return err
@@ -114,14 +115,17 @@ func TestADownloadOutlivesAnotherInItsCall(t *testing.T) {
 	})
 }
 
-func TestAWrongBatchGivesNoWrongFile(t *testing.T) {
-	for want, change := range map[codes.Code]func(*repb.BatchReadBlobsResponse){
-		codes.DataLoss: func(b *repb.BatchReadBlobsResponse) { b.Responses[0].Data = []byte("wrong") },
-		codes.Internal: func(b *repb.BatchReadBlobsResponse) { b.Responses = nil },
+func TestABadBatchCostsNoDownload(t *testing.T) {
+	for name, change := range map[string]func(*repb.BatchReadBlobsResponse) error{
+		"wrong":  func(b *repb.BatchReadBlobsResponse) error { b.Responses[0].Data = []byte("wrong"); return nil },
+		"short":  func(b *repb.BatchReadBlobsResponse) error { b.Responses = nil; return nil },
+		"failed": func(*repb.BatchReadBlobsResponse) error { return status.Error(codes.Unavailable, "another blob") },
 	} {
 		onFarm(t, func(r *rig) {
 			r.proxyWith("right").change = change
-			wantCode(r.T, "the download", errorOf(r.download(r.Context(), "right", 0)), want)
+			if got, err := r.download(r.Context(), "right", 0); got != "right" {
+				r.Errorf("after a %s batch the file is %q, %v", name, got, err)
+			}
 		})
 	}
 }
