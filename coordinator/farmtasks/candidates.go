@@ -44,11 +44,12 @@ func (u *unverified) takeAll() map[beacon.GroupKey][]candidate {
 func (d *Duties) combineHonest(ctx context.Context, group *beacon.Group, msg []byte, parts []beacon.Partial) (beacon.Signature, bool) {
 	c := candidate{msg: msg, valid: make(chan bool, 1)}
 	var err error
-	if d.compute(ctx, func() { c.sig, err = group.Candidate(parts) }) != nil || err != nil {
-		return beacon.Signature{}, false
+	combine := func() { // adds the candidate before it frees the processor, so that the next check includes it
+		if c.sig, err = group.Candidate(parts); err == nil {
+			d.unverified.add(group.Key, c)
+		}
 	}
-	d.unverified.add(group.Key, c)
-	if d.compute(ctx, d.verifyCandidates) != nil {
+	if d.compute(ctx, combine) != nil || err != nil || d.compute(ctx, d.verifyCandidates) != nil {
 		return beacon.Signature{}, false
 	}
 	return c.sig, <-c.valid // if another duty has taken the candidate, that duty is verifying it now

@@ -44,7 +44,7 @@ func TestSignaturesThatWaitShareOneCheck(t *testing.T) {
 			synctest.Wait()
 			<-d.crypto
 			all.Wait()
-			if len(verifier.batches) > 2 {
+			if len(verifier.batches) > 1 {
 				t.Errorf("%d signatures are verified in batches of %v", duties, verifier.batches)
 			}
 		})
