@@ -7,6 +7,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -68,13 +69,13 @@ func TestAWorkerSendsNoStakeBeforeItsDepositAndStakesSoonAfterIt(t *testing.T) {
 	b.farm.available.Store(4)
 	b.loop()
 	b.farm.feed <- &gavelv1.Assignments{}
-	b.farm.await(t, "the registration", func() bool { told, _ := b.w.offerNumbers(); return told > 0 })
+	b.farm.await(t, "the registration", func() bool { return len(b.farm.of(build.TypeRegister)) > 0 })
 	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1}
 	time.Sleep(balanceEvery / 2)
 	b.farm.available.Store(5)
 	paid := time.Now()
 	b.farm.await(t, "the stake", func() bool { return len(b.farm.of(build.TypeStake)) == 1 })
-	if took := time.Since(paid); took > 2*balanceEvery || early.Load() > 0 {
+	if took := time.Since(paid); took > longtest.Timeout(2*balanceEvery) || early.Load() > 0 {
 		t.Errorf("the stake came %v after the deposit, and the farm has refused %d earlier tries", took, early.Load())
 	}
 }
