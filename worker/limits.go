@@ -140,12 +140,12 @@ const (
 	// keptAfterSettled is how long outputs stay after the farm stopped listing their
 	// build. The list may have come from a coordinator that lags behind.
 	keptAfterSettled = 10 * time.Minute
-	// inlineOutputBytes is how many bytes of one command's small files stay in memory until the result is kept. The
-	// commands of a shift get less once they hold inlineShiftBytes together.
-	inlineOutputBytes = 1 << 20
-	inlineShiftBytes  = 16 << 20
-	// packedBytes is the largest total size of a result's files that are copied into a single pack file. A larger result
-	// stays a directory. Each file counts packedFileBytes extra, for the time that removing it takes.
+	// inlineBytes is how many bytes of a build's small files stay in memory until the result is kept. A direct answer has
+	// only inlineAnswerBytes, because it stays in memory until its shift comes.
+	inlineBytes       = 4 << 20
+	inlineAnswerBytes = 64 << 10
+	// packedBytes is the largest total size of a result's files on the disk that are copied into its pack file. A larger
+	// result stays a directory. Each file counts packedFileBytes extra, for the time that removing it takes.
 	packedBytes     = 4 << 20
 	packedFileBytes = 4 << 10
 	// ownBytes is the part of Config.StoreSize that is reserved for the worker's two log files and its state database.

@@ -159,7 +159,7 @@ func (s *sandboxRunner) Execute(ctx context.Context, j *Job) (*Product, error) {
 	}
 	small := contents{}
 	if s.inlines && j.Vary == 0 { // outputs stay on disk if the environment is varied, because they are compared file by file
-		s.runner = &inliningRunner{Runner: s.runner, small: small}
+		s.runner = newInliningRunner(s.runner, j, small)
 	}
 	if j.smallBytes > 0 {
 		s.runner = smallRunner{s.runner, j.smallBytes - s.smallCopyBytes(j)}

@@ -18,14 +18,21 @@ type inliningRunner struct {
 
 	mu    sync.Mutex
 	small contents // guarded by mu while commands run
-	bytes int64    // of all inline files so far; guarded by mu
+	room  int64    // for more files; guarded by mu. Commands that run at the same time may each fill it.
+}
+
+func newInliningRunner(r sandbox.Runner, j *Job, small contents) *inliningRunner {
+	if j.Direct {
+		return &inliningRunner{Runner: r, small: small, room: inlineAnswerBytes}
+	}
+	return &inliningRunner{Runner: r, small: small, room: inlineBytes}
 }
 
 // Run implements sandbox.Runner.
 func (r *inliningRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	if !s.Test && len(s.Reports) == 0 { // an annex takes its files from the disk
 		r.mu.Lock()
-		s.InlineBytes = max(0, min(inlineOutputBytes, inlineShiftBytes-r.bytes))
+		s.InlineBytes = max(0, r.room)
 		r.mu.Unlock()
 	}
 	res, err := r.Runner.Run(ctx, s)
@@ -33,7 +40,7 @@ func (r *inliningRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Resul
 	defer r.mu.Unlock()
 	for _, f := range res.Inline {
 		r.small[cas.OfSum(f.Sum, int64(len(f.Content)))] = f.Content
-		r.bytes += int64(len(f.Content))
+		r.room -= int64(len(f.Content))
 	}
 	return res, err
 }
