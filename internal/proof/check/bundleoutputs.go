@@ -4,6 +4,7 @@ package check
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strconv"
 
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -21,16 +23,18 @@ import (
 // This file finds the outputs of a build for which CheckBundle has the same result. Each statement lists all outputs, so
 // a separate check of each output would take quadratic time.
 //
-// CheckBundle asks only two things about a file: which statements list its digest, and in which rows of a shift. Outputs
-// with the same answers form a group. A check that asks more about a file must add its answer to the group's key.
+// CheckBundle asks only three things about a file: which statements list its digest, in which rows of a shift, and which
+// steps of the saved graph made it. Outputs with the same answers form a group. A check that asks more about a file must
+// add its answer to the group's key.
 
 // Representatives returns the first output of each group, in the order of paths. The paths name files below dir, and
 // Representatives hashes all of them. It verifies nothing, so the caller must pass each returned file to CheckBundle.
 // Every error is a *dossier.BadRequest.
 func (r *Request) Representatives(dir string, paths []string) ([]string, error) {
 	beside := cmp.Or(r.With, filepath.Dir(r.Bundle))
-	if _, err := os.Stat(filepath.Join(beside, lineage.GraphFile)); !errors.Is(err, fs.ErrNotExist) {
-		return paths, nil // a saved graph is searched for each file's own digest
+	makers, suffices := savedMakers(beside, dir, paths)
+	if !suffices {
+		return paths, nil
 	}
 	files, _, err := dossier.Load(r.Bundle, beside)
 	if err != nil {
@@ -41,7 +45,41 @@ func (r *Request) Representatives(dir string, paths []string) ([]string, error) 
 		names, _ := attest.SubjectNames(bundle) // an unreadable statement lists no file, here and in CheckBundle
 		statements = append(statements, listingOf(names))
 	}
-	return representatives(statements, dir, paths)
+	return representatives(append(statements, makers), dir, paths)
+}
+
+// savedMakers lists the steps that made each file, according to the graph in the directory `beside`. The listing does not
+// suffice if the graph is unreadable, or if its check asks more about a file: its job in a release, or its path among
+// Bazel's outputs.
+func savedMakers(beside, dir string, paths []string) (_ listing, suffices bool) {
+	raw, err := readBeside(filepath.Join(beside, lineage.GraphFile), lineage.MaxProofBytes)
+	if err != nil {
+		return nil, errors.Is(err, fs.ErrNotExist)
+	}
+	p, err := lineage.Decode(raw)
+	ofBazel := func(path string) bool { return BazelPath(filepath.Join(dir, filepath.FromSlash(path))) != "" }
+	if err != nil || p.Release != nil || slices.ContainsFunc(paths, ofBazel) {
+		return nil, false
+	}
+	g, numbers := newGraph(p), map[*step]int{}
+	for i, s := range g.steps {
+		numbers[s] = i
+		if s.result != nil && len(s.result.Outputs) == 0 { // as in bindSteps
+			g.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
+		}
+	}
+	l := listing{hex.EncodeToString(p.File[:]): "provenance"} // only this file's provenance is checked
+	for id, c := range g.contents {
+		if id.target != "" {
+			continue
+		}
+		var steps []int
+		for _, s := range c.producers {
+			steps = append(steps, numbers[s])
+		}
+		l[hex.EncodeToString(id.sum[:])] += fmt.Sprint(steps)
+	}
+	return l, true
 }
 
 // representatives is Representatives for statements that are parsed. The first statement is the request's bundle.

@@ -3,11 +3,13 @@ package check
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
+	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
 
@@ -59,6 +61,34 @@ func TestOutputsThatAreListedAlikeNeedOneCheck(t *testing.T) {
 		}
 		if got, err := representatives(test.statements, dir, paths); err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("%s: the files to check are %q (%v), want %q", name, got, err, test.want)
+		}
+	}
+}
+
+func TestOutputsThatTheSameStepsMadeNeedOneCheck(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(once, task{In: sources, Out: files{"lib": "lib"}})
+	out := files{"copy": "lib"}
+	for i := range 100 {
+		out[fmt.Sprintf("o%02d", i)] = fmt.Sprint(i)
+	}
+	r := f.saved(t, f.Alone(once, task{In: files{"lib": "lib"}, Out: out}), "0")
+	for path, content := range out {
+		must(0, os.WriteFile(path, []byte(content), 0o600))
+	}
+	paths, proved := slices.Sorted(maps.Keys(out)), f.All()
+	proved.File = sha256.Sum256([]byte("50"))
+	for name, test := range map[string]struct {
+		graph []byte
+		want  []string
+	}{
+		"an earlier step made one too": {must(lineage.Encode(f.All())), []string{"copy", "o00"}},
+		"the proof of one file":        {must(lineage.Encode(proved)), []string{"copy", "o00", "o50"}},
+		"an unreadable graph":          {[]byte("?"), paths},
+	} {
+		must(0, os.WriteFile(lineage.GraphFile, test.graph, 0o600))
+		if got := must(r.Representatives(".", paths)); !slices.Equal(got, test.want) {
+			t.Errorf("%s: the files to check are %q, want %q", name, got, test.want)
 		}
 	}
 }
