@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/display"
 	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 )
@@ -79,7 +80,7 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 		return nil
 	}
 	if v.log == nil {
-		v.log = newBuildLog(v, build.ID(p.Id), &excerpt{Query: v.FormValue("q"), from: v.position("from")})
+		v.log = newBuildLog(v, build.ID(p.Id), p.logExcerpt(v.FormValue("q"), v.position("from")))
 	}
 	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id, Team: true}, v.log)
 	if status.Code(err) == codes.PermissionDenied && !p.Own { // the team did not share this log
@@ -98,6 +99,11 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 		p.LogLacks = lack.Error()
 	}
 	return err
+}
+
+// logExcerpt returns an empty excerpt for the builder's log. A build has not passed while it runs, or if its runs differ.
+func (p *buildPage) logExcerpt(query string, from int) *excerpt {
+	return &excerpt{Query: query, from: from, passed: p.Overview.Outcome == display.Passed && p.LogOf == nil}
 }
 
 // wholeLog serves a build's entire log as a download, exactly as the command wrote it. If the log is incomplete, an

@@ -19,6 +19,8 @@ type excerpt struct {
 	Query string
 	Path  string // of the file, for links; empty for a log
 	from  int
+	// passed is true for the log of a build that has passed. Nobody is shown its errors, so they are not searched for.
+	passed bool
 
 	Lines          []textLine
 	Total, Matches int
@@ -40,7 +42,7 @@ type textLine struct {
 
 // Write implements io.Writer.
 func (e *excerpt) Write(p []byte) (int, error) {
-	if e.Path == "" {
+	if e.Path == "" && !e.passed {
 		_, _ = e.errors.Write(p) // never fails
 	}
 	last := e.Total + bytes.Count(p, []byte("\n"))

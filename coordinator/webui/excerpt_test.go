@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/display"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -77,6 +78,27 @@ func TestAnExcerptPaintsOnlyTheLinesThatItMayShow(t *testing.T) {
 		}
 		if l := e.Lines[0]; e.Total != lines || len(e.Lines) != maxExcerptLines || l.Number != first || l.Spans[0].Class != inks[1] {
 			t.Errorf("from line %d: it shows %d of %d lines, and the first is %v", from, len(e.Lines), e.Total, l)
+		}
+	}
+}
+
+func TestALogIsSearchedForErrorsOnlyIfThePageMayShowThem(t *testing.T) {
+	text := []byte("error: no x\n" + strings.Repeat("a line\n", 100*maxExcerptLines))
+	read := func(outcome display.Outcome, differing *buildlog.Run) *excerpt {
+		p := &buildPage{LogOf: differing}
+		p.Overview = &display.Overview{Outcome: outcome}
+		e := p.logExcerpt("", 0)
+		e.Write(text)
+		return e
+	}
+	if n := testing.AllocsPerRun(1, func() { read(display.Passed, nil) }); n > 10*maxExcerptLines {
+		t.Errorf("the log of a build that has passed takes %.0f allocations", n)
+	}
+	for name, e := range map[string]*excerpt{
+		"failed": read(display.Failed, nil), "running": read(display.Running, nil), "runs differ": read(display.Passed, new(buildlog.Run)),
+	} {
+		if e.Cause() == nil {
+			t.Errorf("%s: the error is not found", name)
 		}
 	}
 }
