@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"fmt"
 
-	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 	bundlepb "github.com/sigstore/protobuf-specs/gen/pb-go/bundle/v1"
 	commonpb "github.com/sigstore/protobuf-specs/gen/pb-go/common/v1"
 	dssepb "github.com/sigstore/protobuf-specs/gen/pb-go/dsse"
@@ -86,9 +85,5 @@ func canonicalProto(m proto.Message) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding JSON: %w", err)
 	}
-	out, err := jsoncanonicalizer.Transform(plain)
-	if err != nil {
-		return nil, fmt.Errorf("encoding canonical JSON: %w", err)
-	}
-	return out, nil
+	return canonicalize(plain)
 }

@@ -3,15 +3,14 @@ package attest
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
-
-	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
 // canonicalJSON returns v as RFC 8785 JSON. The argument plain promises that all map keys are ASCII (see isPlain).
 // This package's structs declare their fields in alphabetical order, so encoding/json departs from the RFC in only two ways:
 // it escapes U+2028 and U+2029, and it sorts non-ASCII map keys as UTF-8, not UTF-16. If neither can matter, canonicalJSON
-// skips jsoncanonicalizer, which is ten times slower.
+// skips the second pass.
 func canonicalJSON(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
@@ -23,8 +22,12 @@ func canonicalJSON(v any, plain bool) ([]byte, error) {
 	if plain && !bytes.Contains(raw, []byte(`\u202`)) {
 		return raw, nil
 	}
-	raw, err := jsoncanonicalizer.Transform(raw)
-	if err != nil {
+	return canonicalize(raw)
+}
+
+// canonicalize turns JSON into RFC 8785 JSON. It may overwrite raw.
+func canonicalize(raw jsontext.Value) ([]byte, error) {
+	if err := raw.Canonicalize(); err != nil {
 		return nil, fmt.Errorf("encoding canonical JSON: %w", err)
 	}
 	return raw, nil

@@ -2,6 +2,7 @@ package attest_test
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
 
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
@@ -61,5 +62,27 @@ func TestEverythingWrittenIsCanonical(t *testing.T) {
 		hold("leaf", raw, err)
 		raw, err = attest.Envelope(st, sig)
 		hold("envelope", raw, err)
+		raw, err = attest.Assemble(st, sig, pub)
+		hold("bundle", raw, err)
 	})
+}
+
+// A statement lists every output of its build, and a coordinator assembles its bundle for each request.
+func TestALargeBundleIsCopiedOnlyAFewTimes(t *testing.T) {
+	pub, signer := p256Key(t)
+	st := bytes.Repeat([]byte("a"), 1<<20)
+	sig, err := attest.Sign(st, signer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	raw, err := attest.Assemble(st, sig, pub)
+	runtime.ReadMemStats(&after)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if copies := (after.TotalAlloc - before.TotalAlloc) / uint64(len(raw)); copies > 8 {
+		t.Errorf("assembling a bundle allocates %d times its size", copies)
+	}
 }
