@@ -3,9 +3,8 @@ package logleaves
 import (
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
-
-	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -207,11 +206,10 @@ func (h *HexString) UnmarshalJSON(raw []byte) error {
 }
 
 func canonical(v any) ([]byte, error) {
-	plain, err := json.Marshal(v)
-	if err != nil {
-		return nil, fmt.Errorf("encoding leaf: %w", err)
+	out, err := json.Marshal(v)
+	if err == nil {
+		err = (*jsontext.Value)(&out).Canonicalize()
 	}
-	out, err := jsoncanonicalizer.Transform(plain)
 	if err != nil {
 		return nil, fmt.Errorf("encoding leaf: %w", err)
 	}

@@ -7,13 +7,13 @@ import (
 	"cmp"
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 	intoto "github.com/in-toto/attestation/go/v1"
 
 	"gavel/internal/assurance"
@@ -316,5 +316,6 @@ func (s *slsa[E, I]) bytes() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jsoncanonicalizer.Transform(raw)
+	err = (*jsontext.Value)(&raw).Canonicalize()
+	return raw, err
 }
