@@ -5,6 +5,8 @@ package sandbox
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,6 +19,16 @@ const (
 	// inlineEntryBytes is added to the size of each inline file, as its overhead.
 	inlineEntryBytes = 128
 )
+
+// nested reports whether one output lies inside another. No output is inline then, because the inner path may lead
+// to any other output through a symlink.
+func nested(outputs []string) bool {
+	sorted := slices.Sorted(slices.Values(outputs))
+	return slices.ContainsFunc(sorted, func(out string) bool {
+		i, _ := slices.BinarySearch(sorted, out+"/")
+		return out == "." || i < len(sorted) && strings.HasPrefix(sorted[i], out+"/")
+	})
+}
 
 // reserveInline reports whether an entry goes to Result.Inline, and if so takes room for it there.
 func (c *collector) reserveInline(st *unix.Stat_t) bool {

@@ -162,16 +162,6 @@ func outputSortKey(out string) int {
 	return len(out)
 }
 
-// nested reports whether one output lies inside another. No output is inline then, because the inner path may lead
-// to any other output through a symlink.
-func nested(outputs []string) bool {
-	sorted := slices.Sorted(slices.Values(outputs))
-	return slices.ContainsFunc(sorted, func(out string) bool {
-		i, _ := slices.BinarySearch(sorted, out+"/")
-		return out == "." || i < len(sorted) && strings.HasPrefix(sorted[i], out+"/")
-	})
-}
-
 // refusal says why something that the command made is not accepted as an output.
 type refusal struct{ path, why string }
 

@@ -34,6 +34,7 @@
 //
 //	run_execute.go          how one job runs: inputs, sandbox, outputs
 //	run_inputs.go           how input trees are fetched and cached
+//	run_inline.go           which small outputs stay in memory
 //	run_images.go           when an image is fetched
 //	run_warmcache.go        which cache directories a command gets from earlier builds
 //	run_slots.go            the order in which builds get a slot
