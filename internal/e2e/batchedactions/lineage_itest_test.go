@@ -58,7 +58,8 @@ func (c *chains) file(r *remote, a answered) string {
 }
 
 // wrap submits builds, each of which puts the file before it into brackets. It returns the last file and its build.
-// Each build reads that file as `name`. The step before it has made it as "out".
+// Each build reads that file as `name`. The step before it has made it as "out". The name is part of the output:
+// otherwise two chains would make the same file, and its proof could follow either.
 func (c *chains) wrap(file, name string, times int) (string, *client.Report) {
 	c.Helper()
 	var report *client.Report
@@ -67,7 +68,7 @@ func (c *chains) wrap(file, name string, times int) (string, *client.Report) {
 		if err != nil {
 			c.Fatal(err)
 		}
-		script := `{ printf '["'; od -An -tx1 ` + name + ` | tr -d ' \n'; printf '"]'; } >next; mv next out`
+		script := `{ printf '["` + name + `","'; od -An -tx1 ` + name + ` | tr -d ' \n'; printf '"]'; } >next; mv next out`
 		report = c.f.SubmitFiles(script, map[string]string{name: string(content)}, "--key", c.key).Report(client.ExitDone)
 		to := c.TempDir()
 		c.f.Cli(client.ExitDone, "download", report.Build, "--key", c.key, "-o", to)
