@@ -54,9 +54,14 @@ func (m *Memory) Offer(blobs ...[]byte) {
 	}
 }
 
-// covers reports whether m can cache the blob r. Blobs of images are excluded, because they are in a separate store.
+// inMainStore reports whether r names a blob by SHA-256 in the farm's main store. Blobs of images are in a separate store.
+func inMainStore(r cas.Resource) bool {
+	return !r.Blake3 && r.Instance != api.ImagesInstance
+}
+
+// covers reports whether m can cache the blob r.
 func (m *Memory) covers(r cas.Resource) bool {
-	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= memcache.MaxBlobBytes
+	return m != nil && inMainStore(r) && r.Digest.Size <= memcache.MaxBlobBytes
 }
 
 // take returns a blob that was recently passed to Offer. It succeeds only once for each offer.
@@ -129,12 +134,10 @@ func (m *Memory) batch(q *repb.BatchReadBlobsRequest) *repb.BatchReadBlobsRespon
 }
 
 // read serves a ByteStream read from memory if the blob is offered.
-func (m *Memory) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
-	name, zstd := cas.PlainName(q.ResourceName)
-	resource, _ := cas.ParseReadName(name) // an invalid name needs no check here: the farm refuses it
-	raw, ok := m.take(resource)
+func (m *Memory) read(d download) (taken bool, err error) {
+	raw, ok := m.take(d.blob)
 	if !ok {
 		return false, nil
 	}
-	return true, sendBlob(q, to, resource.Digest, raw, zstd)
+	return true, d.send(raw)
 }

@@ -129,22 +129,29 @@ func (p *Proxy) GetTree(q *repb.GetTreeRequest, to grpc.ServerStreamingServer[re
 
 // Read implements bspb.ByteStreamServer.
 func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
-	if p.server != nil {
-		if IsStdout(q.ResourceName) {
-			return p.server.ReadStdout(q, to)
-		}
-		if taken, err := p.server.sealed.read(q, to); taken {
-			return err
-		}
-		if taken, err := p.server.memory.read(q, to); taken {
-			return err
-		}
+	if p.server != nil && IsStdout(q.ResourceName) {
+		return p.server.ReadStdout(q, to)
 	}
-	if taken, err := p.small.read(q, to); taken {
-		return err
+	if d, err := newDownload(q, to); err == nil { // the farm explains an invalid name
+		if taken, err := p.readWhole(d); taken {
+			return err
+		}
 	}
 	from, err := p.streams.Read(to.Context(), q)
 	return pass(from, err, to.Send)
+}
+
+// readWhole serves a download for which the proxy needs no stream from the farm.
+func (p *Proxy) readWhole(d download) (taken bool, err error) {
+	if p.server != nil {
+		if taken, err := p.server.sealed.read(d); taken {
+			return true, err
+		}
+		if taken, err := p.server.memory.read(d); taken {
+			return true, err
+		}
+	}
+	return p.small.read(d)
 }
 
 func pass[M any](from interface{ Recv() (*M, error) }, err error, send func(*M) error) error {

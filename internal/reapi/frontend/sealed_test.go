@@ -44,7 +44,7 @@ func onPricedPool(t *testing.T, test func(*rig)) {
 
 func TestTheProxyServesSealedStreams(t *testing.T) {
 	onPricedPool(t, func(r *rig) {
-		ctx, secret := r.Context(), strings.Repeat("secret\n", sealedChunkBytes/3)
+		ctx, secret := r.Context(), strings.Repeat("secret\n", downloadChunkBytes/3)
 		d := cas.Of([]byte(secret))
 		got := r.run(ctx, job{Name: "a", Warns: secret, Exit: 1}).Result
 		if _, err := r.farm.Read(d); err == nil || got.StderrDigest.GetHash() != d.Hash {
@@ -124,7 +124,7 @@ func TestAGarbledStreamHidesNoBlob(t *testing.T) {
 	var s sealedStreams
 	d := cas.Of([]byte("an output"))
 	s.all().Add(d, func(context.Context) ([]byte, error) { return nil, sideoutputs.ErrGarbled })
-	if taken, err := s.read(&bspb.ReadRequest{ResourceName: "blobs/" + d.String()}, reading{ctx: t.Context()}); taken || err != nil {
+	if taken, err := s.read(download{blob: cas.Resource{Digest: d}, to: reading{ctx: t.Context()}}); taken || err != nil {
 		t.Errorf("the read does not go to the farm: %v", err)
 	}
 }

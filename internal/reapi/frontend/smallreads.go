@@ -5,11 +5,9 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api"
 	"gavel/cas"
 )
 
@@ -43,14 +41,13 @@ func newSmallReads(farm repb.ContentAddressableStorageClient) *smallReads {
 
 // read serves a ByteStream read if its blob is small, and is named by SHA-256 in the farm's main store. It leaves
 // the read to the caller if the batch has no answer for the blob.
-func (s *smallReads) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
-	name, zstd := cas.PlainName(q.ResourceName)
-	r, err := cas.ParseReadName(name)
-	if err != nil || r.Blake3 || r.Instance == api.ImagesInstance || r.Digest.Size > smallReadBytes {
-		return false, nil // the farm explains an invalid name
+func (s *smallReads) read(d download) (taken bool, err error) {
+	digest := d.blob.Digest
+	if !inMainStore(d.blob) || digest.Size > smallReadBytes {
+		return false, nil
 	}
-	call, at := s.batches.Join([]*repb.Digest{r.Digest.Proto()}, int(r.Digest.Size))
-	batch, err := call.Wait(to.Context())
+	call, at := s.batches.Join([]*repb.Digest{digest.Proto()}, int(digest.Size))
+	batch, err := call.Wait(d.to.Context())
 	if err != nil || at >= len(batch.Responses) {
 		return false, nil // one blob can fail the whole batch
 	}
@@ -58,8 +55,8 @@ func (s *smallReads) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (t
 	if blob.Status.GetCode() != int32(codes.OK) {
 		return true, status.ErrorProto(blob.Status)
 	}
-	if cas.Of(blob.Data) != r.Digest {
+	if cas.Of(blob.Data) != digest {
 		return false, nil
 	}
-	return true, sendBlob(q, to, r.Digest, blob.Data, zstd)
+	return true, d.send(blob.Data)
 }
