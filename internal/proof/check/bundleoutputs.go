@@ -4,7 +4,6 @@ package check
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"strconv"
 
 	"gavel/internal/proof/lineage"
-	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -64,9 +62,7 @@ func savedMakers(beside, dir string, paths []string) (_ listing, suffices bool) 
 	g, numbers := newGraph(p), map[*step]int{}
 	for i, s := range g.steps {
 		numbers[s] = i
-		if s.result != nil && len(s.result.Outputs) == 0 { // as in bindSteps
-			g.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
-		}
+		g.producedManifest(s)
 	}
 	l := listing{hex.EncodeToString(p.File[:]): "provenance"} // only this file's provenance is checked
 	for id, c := range g.contents {

@@ -251,8 +251,8 @@ func (q *inquiry) bindSteps() {
 		}
 		if err != nil {
 			q.report.Fail("step %s: %v", s.name(), err)
-		} else if s.Build == q.bundled && len(s.result.Outputs) == 0 { // the bundle of a test is about its manifest
-			q.graph.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
+		} else if s.Build == q.bundled {
+			q.graph.producedManifest(s)
 		}
 	}
 }

@@ -210,6 +210,13 @@ func (g *graph) produced(o build.Output, by *step) {
 	}
 }
 
+// producedManifest counts the manifest of a step without outputs as its file, because the bundle of a test is about that.
+func (g *graph) producedManifest(s *step) {
+	if s.result != nil && len(s.result.Outputs) == 0 {
+		g.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
+	}
+}
+
 func (c *content) addProducer(s *step) {
 	if n := len(c.producers); n == 0 || c.producers[n-1] != s {
 		c.producers = append(c.producers, s)
