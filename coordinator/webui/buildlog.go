@@ -79,9 +79,7 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 	if !p.Reads() || p.facts.RowCount() > 0 || p.Log != nil {
 		return nil
 	}
-	if v.log == nil {
-		v.log = newBuildLog(v, build.ID(p.Id), p.logExcerpt(v.FormValue("q"), v.position("from")))
-	}
+	v.followLog(build.ID(p.Id), p.logExcerpt(v.FormValue("q"), v.position("from")))
 	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id, Team: true}, v.log)
 	if status.Code(err) == codes.PermissionDenied && !p.Own { // the team did not share this log
 		p.NoLog = status.Convert(err).Message()
@@ -99,6 +97,14 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 		p.LogLacks = lack.Error()
 	}
 	return err
+}
+
+// followLog has the visit read a build's log into the empty excerpt e. A live page keeps its earlier excerpt, unless
+// that was not searched for errors and the build now counts as failed.
+func (v *visit) followLog(id build.ID, e *excerpt) {
+	if v.log == nil || v.log.to.(*excerpt).passed && !e.passed {
+		v.log = newBuildLog(v, id, e)
+	}
 }
 
 // logExcerpt returns an empty excerpt for the builder's log. A build has not passed while it runs, or if its runs differ.

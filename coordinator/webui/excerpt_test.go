@@ -199,3 +199,15 @@ func TestLongQueryIsFoundAtItsPlace(t *testing.T) {
 		t.Errorf("%d lines match that lack the query, and the line that has it is cut into %.20v", e.Matches, got)
 	}
 }
+
+// Bazel's note that a test has failed can arrive after the verdict, while the page is live.
+func TestALivePageReadsTheLogAgainOnlyIfAPassedBuildFails(t *testing.T) {
+	for _, c := range []struct{ before, after, again bool }{{false, false, false}, {false, true, false}, {true, true, false}, {true, false, true}} {
+		v, later := new(visit), &excerpt{passed: c.after}
+		v.followLog([32]byte{}, &excerpt{passed: c.before})
+		v.followLog([32]byte{}, later)
+		if again := v.log.to == later; again != c.again {
+			t.Errorf("passed %t, then %t: the log is read again: %t", c.before, c.after, again)
+		}
+	}
+}
