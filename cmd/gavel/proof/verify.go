@@ -13,6 +13,7 @@ import (
 	"gavel/internal/logins"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/verifying"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
 
@@ -25,11 +26,12 @@ type verifySettings struct {
 	proofs            []string
 	release           string
 	online            bool
-	build             string      // the whole id that the bundle must name, or empty
-	today             check.Today // of that build, if the farm answers
-	refuted           string      // the challenge that has withdrawn its result, if the farm names one
-	failedTests       error       // of that build, if the farm answers
-	outputs           []string    // of the build whose id is checked
+	build             string           // the whole id that the bundle must name, or empty
+	today             check.Today      // of that build, if the farm answers
+	refuted           string           // the challenge that has withdrawn its result, if the farm names one
+	failedTests       error            // of that build, if the farm answers
+	outputs           []attest.Subject // of the build whose id is checked
+	ofNoStep          bool             // as in check.Request
 	verbose           bool
 	asJSON            bool
 }
@@ -244,7 +246,8 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context, name string) (*fetchproof.Bundle, error) {
-	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job, AllOutputs: s.outputs}).CheckBundle(ctx, s.today)
+	r := check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job, AllOutputs: s.outputs, OfNoStep: s.ofNoStep}
+	report, err := r.CheckBundle(ctx, s.today)
 	if err != nil {
 		return nil, fetchproof.Usage(err)
 	}

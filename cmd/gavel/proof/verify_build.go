@@ -14,7 +14,6 @@ import (
 	"gavel/cmd/gavel/fetchproof"
 	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
-	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
 
@@ -70,30 +69,25 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 	if err := n.Farm.DownloadUnchecked(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
+	var paths []string
 	for _, o := range outputs {
-		s.outputs = append(s.outputs, o.Path)
+		paths = append(paths, o.Path)
 	}
-	paths, err := (&check.Request{Request: s.request}).Representatives(dir, s.outputs)
+	if s.outputs, err = check.HashOutputs(dir, paths); err != nil {
+		return nil, fetchproof.Usage(err)
+	}
+	files, err := (&check.Request{Request: s.request, AllOutputs: s.outputs}).Representatives(dir)
 	if err != nil {
 		return nil, fetchproof.Usage(err)
 	}
-	today, asked := s.today, map[string]bool{}
-	source, job := s.source, s.job
-	if _, inRow := attest.RowOf(outputs[len(outputs)-1].Path); inRow && outputs[0].Path == attest.EndsSubject {
-		asked[""] = true // no step of a shift makes its list of exit statuses
-	}
-	for _, path := range paths {
-		var row string // all outputs of one step have the same steps below them
-		if n, ok := attest.RowOf(path); ok {
-			row = fmt.Sprint(n)
-		}
+	today, source, job := s.today, s.source, s.job
+	for _, file := range files {
 		s.today, s.source, s.job = nil, "", ""
-		if !asked[row] {
+		if file.AskSteps {
 			s.today, s.source, s.job = today, source, job
-			asked[row] = true
 		}
-		s.request.File = filepath.Join(dir, filepath.FromSlash(path))
-		b, err := s.check(ctx, fmt.Sprintf("%s of %s", path, name))
+		s.request.File, s.ofNoStep = filepath.Join(dir, filepath.FromSlash(file.Path)), file.OfNoStep
+		b, err := s.check(ctx, fmt.Sprintf("%s of %s", file.Path, name))
 		if err != nil || !b.Genuine() {
 			return b, err
 		}

@@ -87,8 +87,12 @@ func TestOneOutputSpeaksOnlyForOthersThatTheSummaryLists(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := (&check.Request{Request: request}).Representatives(dir, []string{"out", "copy", "forged"})
-	if want := []string{"out", "forged"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("the files to check are %q (%v), want %q", got, err, want)
+	outputs, err := check.HashOutputs(dir, []string{"out", "copy", "forged"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := (&check.Request{Request: request, AllOutputs: outputs}).Representatives(dir)
+	if want := []check.Representative{{Path: "out", AskSteps: true}, {Path: "forged"}}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("the files to check are %v (%v), want %v", got, err, want)
 	}
 }

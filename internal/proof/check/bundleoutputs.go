@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,14 +26,58 @@ import (
 // steps of the saved graph made it. Outputs with the same answers form a group. A check that asks more about a file must
 // add its answer to the group's key.
 
-// Representatives returns the first output of each group, in the order of paths. The paths name files below dir, and
-// Representatives hashes all of them. It verifies nothing, so the caller must pass each returned file to CheckBundle.
-// Every error is a *dossier.BadRequest.
-func (r *Request) Representatives(dir string, paths []string) ([]string, error) {
+// Representative is an output whose check speaks for its group.
+type Representative struct {
+	Path string
+	// AskSteps is true for the first file of each set of rows. Later files of the same rows have the same steps below
+	// them, so neither the farm nor a clone need be asked again.
+	AskSteps bool
+	// OfNoStep is the value for the Request's field of that name.
+	OfNoStep bool
+}
+
+// HashOutputs returns the digests of the files that paths name below dir. Every error is a *dossier.BadRequest.
+func HashOutputs(dir string, paths []string) ([]attest.Subject, error) {
+	outputs := make([]attest.Subject, len(paths))
+	for i, path := range paths {
+		sum, err := sumOfOutput(filepath.Join(dir, filepath.FromSlash(path)))
+		if err != nil {
+			return nil, &dossier.BadRequest{Err: fmt.Errorf("reading the file: %w", err)}
+		}
+		outputs[i] = attest.Subject{Name: path, SHA256: sum}
+	}
+	return outputs, nil
+}
+
+// Representatives returns the first output of each group of r.AllOutputs, which lie below dir. It verifies nothing, so
+// the caller must pass each returned file to CheckBundle. Every error is a *dossier.BadRequest.
+func (r *Request) Representatives(dir string) ([]Representative, error) {
+	first, err := r.firstOfEachGroup(dir)
+	if err != nil {
+		return nil, err
+	}
+	// Steps are found by a file's digest. So a file that two rows made says nothing about the other files of either row.
+	rows := listingOf(namesOf(r.AllOutputs))
+	_, isShift := attest.ShiftEnds(r.AllOutputs)
+	asked := map[string]bool{}
+	var all []Representative
+	for _, o := range first {
+		if isShift && len(r.AllOutputs) > 1 && o.Name == attest.EndsSubject {
+			all = append(all, Representative{Path: o.Name, OfNoStep: true})
+			continue
+		}
+		made := rows[hex.EncodeToString(o.SHA256[:])]
+		all = append(all, Representative{Path: o.Name, AskSteps: !asked[made]})
+		asked[made] = true
+	}
+	return all, nil
+}
+
+func (r *Request) firstOfEachGroup(dir string) ([]attest.Subject, error) {
 	beside := cmp.Or(r.With, filepath.Dir(r.Bundle))
-	makers, suffices := savedMakers(beside, dir, paths)
+	makers, suffices := savedMakers(beside, dir, r.AllOutputs)
 	if !suffices {
-		return paths, nil
+		return r.AllOutputs, nil
 	}
 	files, _, err := dossier.Load(r.Bundle, beside)
 	if err != nil {
@@ -43,20 +88,47 @@ func (r *Request) Representatives(dir string, paths []string) ([]string, error) 
 		names, _ := attest.SubjectNames(bundle) // an unreadable statement lists no file, here and in CheckBundle
 		statements = append(statements, listingOf(names))
 	}
-	return representatives(append(statements, makers), dir, paths)
+	return representatives(append(statements, makers), r.AllOutputs), nil
+}
+
+// compareOutputs fails a genuine bundle that lists other files than r.AllOutputs. The farm does not sign the list from
+// which outputs are downloaded, and the check of one file finds only its digest.
+func (r *Request) compareOutputs(report *dossier.Report) {
+	signed, err := attest.SubjectNames(report.BundleBytes)
+	if err != nil {
+		report.Fail("the bundle's list of files: %v", err)
+		return
+	}
+	got := map[string]string{}
+	for _, o := range r.AllOutputs {
+		got[o.Name] = hex.EncodeToString(o.SHA256[:])
+	}
+	for _, sum := range slices.Sorted(maps.Keys(signed)) {
+		for _, name := range signed[sum] {
+			if got[name] != sum {
+				report.Fail("the farm did not deliver the file %s that the bundle lists", shown(name))
+				return
+			}
+			delete(got, name)
+		}
+	}
+	// A summary leaves out the files of a shift's failed rows. Their own checks judge them.
+	if _, isShift := attest.ShiftEnds(r.AllOutputs); !isShift && len(got) > 0 {
+		report.Fail("the farm delivered a file %s that the bundle does not list", shown(slices.Min(slices.Collect(maps.Keys(got)))))
+	}
 }
 
 // savedMakers lists the steps that made each file, according to the graph in the directory `beside`. The listing does not
 // suffice if the graph is unreadable, or if its check asks more about a file: its job in a release, or its path among
 // Bazel's outputs.
-func savedMakers(beside, dir string, paths []string) (_ listing, suffices bool) {
+func savedMakers(beside, dir string, outputs []attest.Subject) (_ listing, suffices bool) {
 	raw, err := readBeside(filepath.Join(beside, lineage.GraphFile), lineage.MaxProofBytes)
 	if err != nil {
 		return nil, errors.Is(err, fs.ErrNotExist)
 	}
 	p, err := lineage.Decode(raw)
-	ofBazel := func(path string) bool { return BazelPath(filepath.Join(dir, filepath.FromSlash(path))) != "" }
-	if err != nil || p.Release != nil || slices.ContainsFunc(paths, ofBazel) {
+	ofBazel := func(o attest.Subject) bool { return BazelPath(filepath.Join(dir, filepath.FromSlash(o.Name))) != "" }
+	if err != nil || p.Release != nil || slices.ContainsFunc(outputs, ofBazel) {
 		return nil, false
 	}
 	g, numbers := newGraph(p), map[*step]int{}
@@ -78,15 +150,11 @@ func savedMakers(beside, dir string, paths []string) (_ listing, suffices bool) 
 	return l, true
 }
 
-// representatives is Representatives for statements that are parsed. The first statement is the request's bundle.
-func representatives(statements []listing, dir string, paths []string) (first []string, _ error) {
+// representatives returns the first output of each group. The first statement is the request's bundle.
+func representatives(statements []listing, outputs []attest.Subject) (first []attest.Subject) {
 	seen := map[string]bool{}
-	for _, path := range paths {
-		sum, err := sumOfOutput(filepath.Join(dir, filepath.FromSlash(path)))
-		if err != nil {
-			return nil, &dossier.BadRequest{Err: fmt.Errorf("reading the file: %w", err)}
-		}
-		key := placeOf(path)
+	for _, o := range outputs {
+		key, sum := placeOf(o.Name), hex.EncodeToString(o.SHA256[:])
 		for _, s := range statements {
 			key += ";" + s[sum]
 		}
@@ -95,14 +163,24 @@ func representatives(statements []listing, dir string, paths []string) (first []
 		}
 		if !seen[key] {
 			seen[key] = true
-			first = append(first, path)
+			first = append(first, o)
 		}
 	}
-	return first, nil
+	return first
 }
 
 // listing holds the places at which one statement lists a file, by the file's SHA-256 in hex.
 type listing map[string]string
+
+// namesOf returns the names of files by their SHA-256 in hex, as attest.SubjectNames does for a statement.
+func namesOf(files []attest.Subject) map[string][]string {
+	names := map[string][]string{}
+	for _, f := range files {
+		sum := hex.EncodeToString(f.SHA256[:])
+		names[sum] = append(names[sum], f.Name)
+	}
+	return names
+}
 
 func listingOf(names map[string][]string) listing {
 	l := listing{}
@@ -127,11 +205,11 @@ func placeOf(name string) string {
 	return "build"
 }
 
-func sumOfOutput(path string) (string, error) {
+func sumOfOutput(path string) ([32]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return [32]byte{}, err
 	}
 	sum, err := attest.DigestOf(f)
-	return hex.EncodeToString(sum[:]), errors.Join(err, f.Close())
+	return sum, errors.Join(err, f.Close())
 }

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
+	"gavel/verify/dossier"
 )
 
 // gavel verify BUILD once checked the whole dossier for each output. For 10,000 outputs it had not ended after nine
@@ -47,22 +50,22 @@ func TestOutputsThatAreListedAlikeNeedOneCheck(t *testing.T) {
 			[]string{attest.EndsSubject, "outputs/0000/a", "outputs/0000/shared", "outputs/0001/a", "outputs/0001/shared"}},
 		"the bytes of another row": {[]file{shift[1], {"outputs/0000/b", "5"}}, []listing{listed(shift...)}, []string{"outputs/0000/a", "outputs/0000/b"}},
 	} {
-		dir := t.TempDir()
-		var paths []string
+		var outputs []attest.Subject
 		for _, f := range test.outputs {
-			at := filepath.Join(dir, f.path)
-			if err := os.MkdirAll(filepath.Dir(at), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(at, []byte(f.content), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			paths = append(paths, f.path)
+			outputs = append(outputs, subject(f.path, f.content))
 		}
-		if got, err := representatives(test.statements, dir, paths); err != nil || !slices.Equal(got, test.want) {
-			t.Errorf("%s: the files to check are %q (%v), want %q", name, got, err, test.want)
+		var got []string
+		for _, o := range representatives(test.statements, outputs) {
+			got = append(got, o.Name)
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: the files to check are %q, want %q", name, got, test.want)
 		}
 	}
+}
+
+func subject(path, content string) attest.Subject {
+	return attest.Subject{Name: path, SHA256: sha256.Sum256([]byte(content))}
 }
 
 func TestOutputsThatTheSameStepsMadeNeedOneCheck(t *testing.T) {
@@ -77,6 +80,7 @@ func TestOutputsThatTheSameStepsMadeNeedOneCheck(t *testing.T) {
 		must(0, os.WriteFile(path, []byte(content), 0o600))
 	}
 	paths, proved := slices.Sorted(maps.Keys(out)), f.All()
+	r.AllOutputs = must(HashOutputs(".", paths))
 	proved.File = sha256.Sum256([]byte("50"))
 	for name, test := range map[string]struct {
 		graph []byte
@@ -87,8 +91,63 @@ func TestOutputsThatTheSameStepsMadeNeedOneCheck(t *testing.T) {
 		"an unreadable graph":          {[]byte("?"), paths},
 	} {
 		must(0, os.WriteFile(lineage.GraphFile, test.graph, 0o600))
-		if got := must(r.Representatives(".", paths)); !slices.Equal(got, test.want) {
+		var got []string
+		for _, file := range must(r.Representatives(".")) {
+			got = append(got, file.Path)
+		}
+		if !slices.Equal(got, test.want) {
 			t.Errorf("%s: the files to check are %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestTheOutputsMustBeThoseThatTheBundleLists(t *testing.T) {
+	f := newFarm(t)
+	r := f.saved(t, f.Alone(once, task{In: sources, Out: files{"a": "1", "b": "2"}}), "1")
+	for want, outputs := range map[string][]attest.Subject{
+		"":                           {subject("a", "1"), subject("b", "2")},
+		"did not deliver the file a": {subject("a", "2"), subject("b", "1")},
+		"did not deliver the file b": {subject("a", "1")},
+		"delivered a file c that":    {subject("a", "1"), subject("b", "2"), subject("c", "1")},
+	} {
+		r.AllOutputs = outputs
+		report := must(r.CheckBundle(t.Context(), nil))
+		if report.Genuine() != (want == "") || !strings.Contains(strings.Join(report.Failures, "\n"), want) {
+			t.Errorf("want the failure %q, got %q", want, report.Failures)
+		}
+	}
+}
+
+// savedShift returns a request for all outputs of a shift, beside its graph. Row 1 makes the same file a as row 0.
+func savedShift(t *testing.T) *Request {
+	f := newFarm(t)
+	f.Alone(once, task{In: sources, Out: files{"lib": "lib"}})
+	id := f.Shift(once, false, task{In: files{"lib": "lib"}, Out: files{"a": "same"}}, task{In: sources, Out: files{"a": "same", "b": "own", "c": "own too"}})
+	r := f.saved(t, id, "0000 exited 0\n0001 exited 0\n")
+	var m build.Manifest
+	must(0, wire.Decode(must(os.ReadFile(dossier.FileManifest)), &m))
+	r.AllOutputs = attest.SubjectsOf(&m)
+	must(0, os.WriteFile(lineage.GraphFile, must(lineage.Encode(f.All())), 0o600))
+	return r
+}
+
+// The farm may name row 0 as the maker of a file that row 1 made too. That must not excuse the other files of row 1.
+func TestAFileOfTwoRowsSpeaksForNeitherRow(t *testing.T) {
+	got := must(savedShift(t).Representatives("."))
+	want := []Representative{
+		{Path: attest.EndsSubject, OfNoStep: true}, {Path: "outputs/0000/a", AskSteps: true},
+		{Path: "outputs/0001/a"}, {Path: "outputs/0001/b", AskSteps: true},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the files to check are %+v, want %+v", got, want)
+	}
+}
+
+func TestAShiftsExitStatusesNeedNoStepInItsGraph(t *testing.T) {
+	r := savedShift(t)
+	for _, r.OfNoStep = range []bool{true, false} {
+		if report := must(r.CheckBundle(t.Context(), nil)); report.Verified() != r.OfNoStep {
+			t.Errorf("with OfNoStep %t the failures are %q", r.OfNoStep, report.Failures)
 		}
 	}
 }

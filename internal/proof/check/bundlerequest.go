@@ -41,6 +41,9 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 			report.Assurance.Withdrawn = true
 		}
 	}
+	if r.AllOutputs != nil && report.Genuine() {
+		r.compareOutputs(report)
+	}
 	b := &Bundle{Report: report, needsSteps: r.Bar().Counts() || r.Policy != ""}
 	if err := r.checkJobFlag(); err != nil {
 		return nil, err
@@ -48,7 +51,7 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	switch {
 	case r.Source != "" && report.Genuine():
 		err = r.compareBundle(ctx, b, today)
-	case !r.Alone && b.shouldCheckInputs():
+	case !r.Alone && !r.OfNoStep && b.shouldCheckInputs():
 		err = r.checkBelow(ctx, b, today)
 	}
 	if bad := new(dossier.BadRequest); err != nil && !errors.As(err, &bad) {

@@ -74,7 +74,11 @@ func (r *Request) refuseJobsOutputs(b *Bundle, signed *attest.Recipe) error {
 	if unexplained || !b.Genuine() || b.Below != nil && b.Below.MadeBy != nil {
 		return nil
 	}
-	claims, err := r.Checkout.jobs.(*jobBook).claimsFor(r.location(), r.Job, slices.Concat(b.Subjects, r.AllOutputs))
+	names := slices.Clone(b.Subjects)
+	for _, o := range r.AllOutputs {
+		names = append(names, o.Name)
+	}
+	claims, err := r.Checkout.jobs.(*jobBook).claimsFor(r.location(), r.Job, names)
 	if claims != nil {
 		c := claims[0]
 		b.Fail("job %s of commit %.12s makes %s, so only gavel run %s makes it, and gavel submit does not", quoted(c.Name), r.Checkout.Commit, c.shown(), shown(c.Name))

@@ -15,6 +15,7 @@ import (
 
 	"gavel/internal/base/gitcheckout"
 	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/gitsource"
 )
@@ -32,8 +33,10 @@ type Request struct {
 	Checkout *Checkout
 	// Job names the job of the commit that must have made the file, as JOB, FILE or FILE:JOB. Without it, the file's path decides.
 	Job string
-	// AllOutputs has the paths of all files of the build, if the check of File speaks for them too.
-	AllOutputs []string
+	// AllOutputs has all files of the build, if the check of File speaks for them too.
+	AllOutputs []attest.Subject
+	// OfNoStep says that File is a shift's list of exit statuses. No step made it, so CheckBundle looks for none.
+	OfNoStep bool
 	// AllowUnexplained lets inputs of unknown origin pass. Tag, if set, demands that a CI job built or fetched the file for
 	// that Git tag. Options has the details of both.
 	AllowUnexplained bool
