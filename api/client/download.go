@@ -132,7 +132,7 @@ func (f *Farm) writeOutputs(ctx context.Context, b *gavelv1.Build, to string) er
 	})
 	progress.End(err == nil)
 	if err = f.explainHiddenBlob(ctx, b, err); errors.Is(err, cas.ErrNotFound) {
-		return fmt.Errorf("outputs of build %s were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", shortid.Of(id), err)
+		return fmt.Errorf("outputs of build %s were removed from the farm's store, because of its --retain or --store-size limit or because they were damaged. Submit the build again (%w)", shortid.Of(id), err)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w. Nothing was written. Choose another directory with -o", err)
