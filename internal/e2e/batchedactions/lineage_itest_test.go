@@ -145,6 +145,7 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	proof := filepath.Join(c.TempDir(), "proof")
 	c.says(client.ExitUnverified, c.online("verify", file), "NOT verified (not built again): "+file, "steps: 2,", row.build()[:12], "gavel confirm")
 	c.says(client.ExitDone, c.online("verify", file, "--strict=false"), "genuine, but not built again")
+	c.says(client.ExitDone, c.online("verify", row.build(), "--key", c.key, "--strict=false"), "genuine, but not built again")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
 	c.says(client.ExitDone, []string{"verify", report.Summary, file, "--strict=false"}, "genuine, but not built again, and from a farm that you have not named", "graph.proof has 2 steps")
 	c.says(client.ExitUnverified, c.online("verify", report.Summary, file), "NOT verified (not built again): "+file, "gavel confirm")
