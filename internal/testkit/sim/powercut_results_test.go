@@ -76,7 +76,8 @@ func hasReport(ctx context.Context, c *api.Client, id build.ID) error {
 
 // listsAnswers checks that the record of answers has an early answer for each of these builds.
 func listsAnswers(ctx context.Context, c *api.Client, recorded []build.ID) error {
-	given, err := c.Given(ctx, &gavelv1.GivenRequest{WindowMillis: time.Hour.Milliseconds()})
+	const window = 7 * 24 * time.Hour // all cuts share one clock, and each takes a simulated minute
+	given, err := c.Given(ctx, &gavelv1.GivenRequest{WindowMillis: window.Milliseconds()})
 	if err != nil {
 		return fmt.Errorf("reading the record of answers: %w", err)
 	}
