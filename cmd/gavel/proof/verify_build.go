@@ -81,6 +81,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 		return nil, fetchproof.Usage(err)
 	}
 	today, source, job := s.today, s.source, s.job
+	var ofNoStep bool // of weakest
 	for _, file := range files {
 		s.today, s.source, s.job = nil, "", ""
 		if file.AskSteps {
@@ -91,8 +92,9 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 		if err != nil || !b.Genuine() {
 			return b, err
 		}
-		if weakest == nil || weaker(b, weakest) {
-			weakest = b
+		// On a tie a row's report is shown, because it has the steps and the caveats.
+		if weakest == nil || weaker(b, weakest) || ofNoStep && !weaker(weakest, b) {
+			weakest, ofNoStep = b, file.OfNoStep
 		}
 	}
 	if len(outputs) > 1 && weakest.Confirmed() {

@@ -15,6 +15,8 @@ import (
 	"strconv"
 
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -94,28 +96,50 @@ func (r *Request) firstOfEachGroup(dir string) ([]attest.Subject, error) {
 // compareOutputs fails a genuine bundle that lists other files than r.AllOutputs. The farm does not sign the list from
 // which outputs are downloaded, and the check of one file finds only its digest.
 func (r *Request) compareOutputs(report *dossier.Report) {
-	signed, err := attest.SubjectNames(report.BundleBytes)
+	listed, err := r.listedOutputs(report)
 	if err != nil {
 		report.Fail("the bundle's list of files: %v", err)
 		return
 	}
-	got := map[string]string{}
 	for _, o := range r.AllOutputs {
-		got[o.Name] = hex.EncodeToString(o.SHA256[:])
+		if listed[o.Name] != hex.EncodeToString(o.SHA256[:]) {
+			report.Fail("the farm delivered a file %s that the bundle does not list with these bytes", shown(o.Name))
+			return
+		}
+		delete(listed, o.Name)
 	}
-	for _, sum := range slices.Sorted(maps.Keys(signed)) {
-		for _, name := range signed[sum] {
-			if got[name] != sum {
-				report.Fail("the farm did not deliver the file %s that the bundle lists", shown(name))
-				return
-			}
-			delete(got, name)
+	if len(listed) > 0 {
+		report.Fail("the farm did not deliver the file %s that the bundle lists", shown(slices.Min(slices.Collect(maps.Keys(listed)))))
+	}
+}
+
+// listedOutputs returns the SHA-256 in hex of each file of a genuine bundle's build, by its name. A summary leaves out
+// the files of a shift's failed rows. They come from the manifest, which the bundle's check has tied to the transcript.
+func (r *Request) listedOutputs(report *dossier.Report) (map[string]string, error) {
+	signed, err := attest.SubjectNames(report.BundleBytes)
+	if err != nil {
+		return nil, err
+	}
+	files, _, err := dossier.Load(r.Bundle, cmp.Or(r.With, filepath.Dir(r.Bundle)))
+	if err != nil {
+		return nil, err
+	}
+	listed := map[string]string{}
+	if len(files.Manifest) > 0 && len(files.Transcript) > 0 {
+		var m build.Manifest
+		if err := wire.Decode(files.Manifest, &m); err != nil {
+			return nil, err
+		}
+		for _, f := range attest.SubjectsOf(&m) {
+			listed[f.Name] = hex.EncodeToString(f.SHA256[:])
 		}
 	}
-	// A summary leaves out the files of a shift's failed rows. Their own checks judge them.
-	if _, isShift := attest.ShiftEnds(r.AllOutputs); !isShift && len(got) > 0 {
-		report.Fail("the farm delivered a file %s that the bundle does not list", shown(slices.Min(slices.Collect(maps.Keys(got)))))
+	for sum, names := range signed {
+		for _, name := range names {
+			listed[name] = sum
+		}
 	}
+	return listed, nil
 }
 
 // savedMakers lists the steps that made each file, according to the graph in the directory `beside`. The listing does not

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -106,7 +107,7 @@ func TestTheOutputsMustBeThoseThatTheBundleLists(t *testing.T) {
 	r := f.saved(t, f.Alone(once, task{In: sources, Out: files{"a": "1", "b": "2"}}), "1")
 	for want, outputs := range map[string][]attest.Subject{
 		"":                           {subject("a", "1"), subject("b", "2")},
-		"did not deliver the file a": {subject("a", "2"), subject("b", "1")},
+		"delivered a file a that":    {subject("a", "2"), subject("b", "1")},
 		"did not deliver the file b": {subject("a", "1")},
 		"delivered a file c that":    {subject("a", "1"), subject("b", "2"), subject("c", "1")},
 	} {
@@ -148,6 +149,38 @@ func TestAShiftsExitStatusesNeedNoStepInItsGraph(t *testing.T) {
 	for _, r.OfNoStep = range []bool{true, false} {
 		if report := must(r.CheckBundle(t.Context(), nil)); report.Verified() != r.OfNoStep {
 			t.Errorf("with OfNoStep %t the failures are %q", r.OfNoStep, report.Failures)
+		}
+	}
+}
+
+func TestAShiftsOutputsMustBeThoseOfItsManifest(t *testing.T) {
+	f := newFarm(t)
+	id := f.Shift(once, false, task{In: sources, Out: files{"a": "good"}}, task{In: files{"in": "other"}, Out: files{"b": "half"}, Exit: 1})
+	r := f.saved(t, id, "good")
+	var m build.Manifest
+	must(0, wire.Decode(must(os.ReadFile(dossier.FileManifest)), &m))
+	all := attest.SubjectsOf(&m)
+	for want, outputs := range map[string][]attest.Subject{
+		"": all,
+		"did not deliver the file outputs/0001/b": all[:2],
+		"delivered a file outputs/0001/c that":    append(slices.Clip(all), subject("outputs/0001/c", "good")),
+	} {
+		r.AllOutputs = outputs
+		report := must(r.CheckBundle(t.Context(), nil))
+		if report.Genuine() != (want == "") || !strings.Contains(strings.Join(report.Failures, "\n"), want) {
+			t.Errorf("want the failure %q, got %q", want, report.Failures)
+		}
+	}
+}
+
+func TestABuildWithoutRegularFilesIsVerifiedByItsManifest(t *testing.T) {
+	for _, out := range []files{{}, {"link": "-> elsewhere"}, {"empty/": ""}} {
+		f := newFarm(t)
+		r := f.saved(t, f.Alone(once, task{In: sources, Out: out}), "")
+		r.File = dossier.FileManifest
+		today := func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
+		if report := must(r.CheckBundle(t.Context(), today)); !report.Verified() {
+			t.Errorf("with the outputs %q the failures are %q", out, report.Failures)
 		}
 	}
 }

@@ -210,9 +210,10 @@ func (g *graph) produced(o build.Output, by *step) {
 	}
 }
 
-// producedManifest counts the manifest of a step without outputs as its file, because the bundle of a test is about that.
+// producedManifest counts the manifest of a step without regular files as its file, because its bundle is about that.
 func (g *graph) producedManifest(s *step) {
-	if s.result != nil && len(s.result.Outputs) == 0 {
+	isFile := func(o build.Output) bool { return o.Type == build.OutputFile }
+	if s.result != nil && !slices.ContainsFunc(s.result.Outputs, isFile) {
 		g.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
 	}
 }
