@@ -42,7 +42,7 @@ func TestChurn(t *testing.T) {
 	if *quiet {
 		life = time.Second
 	}
-	f, dir, seed := newFleet(t, *atOnce), t.TempDir(), longtest.Seed(t)
+	f, dir, seed := newFleet(t, *atOnce, time.Second), t.TempDir(), longtest.Seed(t)
 	memory := func() (heap, goroutines int) {
 		f.get("/debug/pprof/heap?gc=1") // the second collection empties the pools of buffers
 		return f.figure("/debug/pprof/heap?gc=1&debug=1", "# HeapAlloc ="), f.figure("/debug/pprof/goroutine?debug=1", "goroutine profile: total")

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
@@ -58,7 +59,8 @@ func (p process) arrives(t *testing.T) {
 	farmtest.Eventually(t, func() bool { return strings.Contains(p.said.String(), "arrived") }, "a worker does not arrive: %s", p.said)
 }
 
-func newFleet(t *testing.T, atOnce int) *fleet {
+// newFleet starts a farm that takes atOnce workers, and that forgets a worker forgetAfter after it has left.
+func newFleet(t *testing.T, atOnce int, forgetAfter time.Duration) *fleet {
 	t.Helper()
 	dir := t.TempDir()
 	f := &fleet{Farm: &farmtest.Farm{T: t, Dir: filepath.Join(dir, "farm")}, invitation: filepath.Join(dir, "invitation"), metrics: ports.Apart(t, 1)[0]}
@@ -69,7 +71,7 @@ func newFleet(t *testing.T, atOnce int) *fleet {
 	if code, _, stderr := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", f.Dir); code != client.ExitDone {
 		t.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
 	}
-	line := f.Cli(0, "cluster", "invite", "--worker", "--operator", "acme", "--reusable", "--at-once", strconv.Itoa(atOnce), "--forget-after", "1s")
+	line := f.Cli(0, "cluster", "invite", "--worker", "--operator", "acme", "--reusable", "--at-once", strconv.Itoa(atOnce), "--forget-after", forgetAfter.String())
 	if err := os.WriteFile(f.invitation, []byte(line), 0o600); err != nil {
 		t.Fatal(err)
 	}
