@@ -17,14 +17,11 @@ const (
 )
 
 // Patiently makes a call to another coordinator, and retries for a few seconds while that coordinator is unavailable.
+// The seconds count from the first failure, so a long call is also repeated if it loses its connection.
 func Patiently(ctx context.Context, call func() error) error {
-	for begun := time.Now(); ; {
-		err := call()
-		if status.Code(err) != codes.Unavailable || time.Since(begun) > timeout {
-			return err
-		}
-		if !retry.Pause(ctx, askPause) {
-			return err
-		}
+	err := call()
+	for failed := time.Now(); status.Code(err) == codes.Unavailable && time.Since(failed) <= timeout && retry.Pause(ctx, askPause); {
+		err = call()
 	}
+	return err
 }
