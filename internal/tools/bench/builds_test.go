@@ -148,3 +148,21 @@ func TestChoose(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheTwoProgramsTakeTurnsInGoingFirst(t *testing.T) {
+	proxy, token := way{name: "proxy"}, way{name: "token"}
+	for _, c := range []struct {
+		ways  []way
+		round int
+		want  string
+	}{
+		{[]way{local, proxy, proxy.earlier(), token, token.earlier()}, 1, "[local proxy proxy-against token token-against]"},
+		{[]way{local, proxy, proxy.earlier(), token, token.earlier()}, 2, "[local proxy-against proxy token-against token]"},
+		{[]way{proxy, proxy.earlier()}, 0, "[proxy-against proxy]"},
+		{[]way{local, proxy, token}, 2, "[local proxy token]"},
+	} {
+		if got := fmt.Sprint(inTurn(c.ways, c.round)); got != c.want {
+			t.Errorf("round %d of %v has the order %s, want %s", c.round, c.ways, got, c.want)
+		}
+	}
+}

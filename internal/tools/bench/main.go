@@ -79,10 +79,13 @@ func run(ctx context.Context, gavel string, benchmark runner) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove(dir)) }()
 	f := &farms{gavel: gavel, dir: dir, addresses: map[string]string{}}
-	defer f.stop()
-	return benchmark(ctx, f)
+	err = benchmark(ctx, f)
+	f.stop()
+	if err != nil && ctx.Err() == nil && f.pid != 0 {
+		return fmt.Errorf("%w\nThe farms and their logs stay in %s", err, dir)
+	}
+	return errors.Join(err, remove(dir))
 }
 
 // remove deletes a directory in which Bazel and workers have made directories read-only.

@@ -214,7 +214,7 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 			label = fmt.Sprintf("run %d of %d", round, o.runs)
 		}
 		for _, b := range o.builds {
-			for _, w := range o.ways {
+			for _, w := range inTurn(o.ways, round) {
 				if !w.runs(b) || round == -o.warm && w.name != local.name {
 					continue
 				}
@@ -238,4 +238,16 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 		}
 	}
 	return got, nil
+}
+
+// inTurn returns the order of the ways in a round. A build is slowed by what the one before it has left to do, such as
+// writing files. So in every other round, a way of -against runs before the way that it is compared with.
+func inTurn(ways []way, round int) []way {
+	ways = slices.Clone(ways)
+	for i := 1; round%2 == 0 && i < len(ways); i++ {
+		if ways[i].name == ways[i-1].earlier().name {
+			ways[i-1], ways[i] = ways[i], ways[i-1]
+		}
+	}
+	return ways
 }
