@@ -8,10 +8,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// joinWorker admits a worker that has an invitation. Repeating the command changes nothing.
+// joinWorker admits a worker that has an invitation. A worker repeats the command each time that it starts.
 func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 	if a, ok := s.participants.account(id); ok {
 		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
+			if s.Rules().Has(build.RuleJoinKeepsRecord) {
+				s.attendance.awaitReturn(id)
+			}
 			return build.Outcome{Subject: id}
 		}
 		if s.attendance.presenceOf(id).Expired {
@@ -221,6 +224,14 @@ func (at *attendance) recordJoin(worker, invitation ID) {
 	at.change(worker, func(p *Presence) {
 		p.Invitation, p.ForgetMillis, p.Payee, p.Due = invitation, r.ForgetMillis, r.Payee, at.now+startMillis
 	})
+}
+
+// awaitReturn keeps the record of a gone worker for at least startMillis, so that it does not expire between the
+// worker's join and its registration.
+func (at *attendance) awaitReturn(worker ID) {
+	if p := at.presenceOf(worker); p.Gone && !p.Expired && p.Due != 0 {
+		at.change(worker, func(p *Presence) { p.Due = max(p.Due, at.now+startMillis) })
+	}
 }
 
 // dropInvitations deletes the invitations that are no longer valid and have no workers left.

@@ -32,8 +32,6 @@ const (
 var (
 	errDisplaced = errors.New("another process has started with this worker's key, so this process exits. Each worker needs its own key: run gavel worker join with a new --dir")
 	errExpired   = errors.New("this worker is no longer registered with the farm: it was removed by the admin, or was offline for too long. Run gavel worker join again")
-	// ErrExpiredAtStart means that the worker's record has expired before this process could announce itself.
-	ErrExpiredAtStart = fmt.Errorf("%w", errExpired)
 )
 
 // attendance tracks this process's arrival at the farm and its departure.
@@ -59,8 +57,6 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 	}
 	switch told, _ := w.offerNumbers(); {
 	case now == nil: // the farm's rules are too old to track when workers start and stop
-	case now.Expired && before == nil:
-		end(ErrExpiredAtStart)
 	case now.Expired:
 		end(errExpired)
 	case before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:

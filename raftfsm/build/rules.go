@@ -53,7 +53,7 @@ const sizedDraft = 3
 
 // paidDraft is the number of the draft (the development revision) of RulesPaid. Raise it with each change of these rules,
 // until they are released.
-const paidDraft = 2
+const paidDraft = 3
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -225,6 +225,7 @@ const (
 	RuleGrantsWithBlobs   = Rule(RulesPaid) // coordinators send each other a blob and its grant in one call
 	RuleInvitationsListed = Rule(RulesPaid) // the farm state also has the unused invitations for one machine
 	RuleFlakyWithoutPanel = Rule(RulesPaid) // the reason of a build without a panel says "flaky" if a recheck differs
+	RuleJoinKeepsRecord   = Rule(RulesPaid) // a gone worker that joins again has time to register before its record expires
 )
 
 // Has reports whether a version has a rule.

@@ -37,6 +37,27 @@ func TestReusableInvitationLimitsWorkersAtOnce(t *testing.T) {
 	f.same()
 }
 
+// A worker's process joins, starts its sandbox, and then registers. Its old record must not expire in between.
+func TestAWorkerThatJoinsAgainHasTimeToRegister(t *testing.T) {
+	for _, c := range []struct {
+		under  build.Rules
+		starts int64
+		kept   bool
+	}{{build.RulesPaid, startMillis - 1, true}, {build.RulesPaid, startMillis, false}, {build.RulesSized, 1, false}} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, replicas: 2, under: c.under})
+		v := f.reusable(0, 1, 0)
+		f.must(f.leaves(f.comes(0, v), build.LeaveGoodbye))
+		f.passes(forgetMillis - 1)
+		f.must(f.workerJoins(0, v, nil))
+		f.snapshotRestore(1)
+		f.passes(c.starts)
+		if out := f.send(f.registers(0, v))[0]; (out.Code == build.Done) != c.kept {
+			t.Errorf("%+v: the registration ends with %+v", c, out)
+		}
+		f.same()
+	}
+}
+
 func TestReusableInvitationMakesNoPartiesWherePricesAre(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, replicas: 1, rules: func(p *build.Pool, _ *build.Params) { p.Domain = build.DomainMachine }})
 	m := &build.Reusable{Invitation: f.workerInvitation(0, nil), AtOnce: 9, WaitMillis: 1000, ForgetMillis: 1000}

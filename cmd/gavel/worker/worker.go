@@ -73,9 +73,52 @@ SIGHUP makes the worker open its log file again, so that another program can mov
 it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			err := runWorker(ctx, c, config, joinFile, tethered, &given)
-			if joinFile != "" && errors.Is(err, worker.ErrExpiredAtStart) { // the join had still found the record
-				return runWorker(ctx, c, config, joinFile, tethered, &given)
+			if joinFile != "" {
+				if config != "" || given.Dir == "" {
+					return cli.Usage("--join-file needs --dir for the configuration that it writes, and cannot be used with --config")
+				}
+				var err error
+				config, err = joinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config)
+				if ctx.Err() != nil {
+					return nil
+				} else if err != nil {
+					return err
+				}
+			}
+			var cfg worker.Config
+			if config != "" {
+				var err error
+				if cfg, err = worker.ReadConfig(config); err != nil {
+					return cli.Refused(err)
+				}
+			}
+			if err := given.apply(c, &cfg); err != nil {
+				return err
+			}
+			if cfg.Name == "" || cfg.Dir == "" {
+				return cli.Usage("the worker's settings are missing: give --config FILE, or --name, --dir and the other flags in its usage")
+			}
+			if err := given.daemon.Apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
+				return err
+			}
+			if err := dataformat.Check(dataformat.Worker(cfg.Dir)...); err != nil { // before it says that it runs
+				return err
+			}
+			if err := cfg.CheckPrivate(config); err != nil {
+				return cli.Refused(err)
+			}
+			if !tethered && cfg.LogFile != daemon.Stderr {
+				cli.NewTerminal(c).Say("%s is running. Its log is in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
+			}
+			err := supervisor.RunNode(context.WithoutCancel(ctx), ctx, tethered, cli.ReadVersion().Version, func(ctx context.Context, h daemon.Host) error {
+				cfg.Host = h
+				if !tethered {
+					cfg.Host = sayWhyItWaits(h, cli.NewTerminal(c), cfg.Name)
+				}
+				return cheat.Run(ctx, cfg)
+			})
+			if errors.Is(err, cheat.ErrRefused) {
+				return cli.Refused(err)
 			}
 			return err
 		}),
@@ -86,58 +129,6 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	cli.TetherFlag(c, &tethered)
 	c.AddCommand(append(manageCommands(), rateCommand(), joinCommand())...)
 	return c
-}
-
-// runWorker runs the worker until it ends. If joinFile is set, the worker joins first.
-func runWorker(ctx context.Context, c *cobra.Command, config, joinFile string, tethered bool, given *workerFlags) error {
-	if joinFile != "" {
-		if config != "" || given.Dir == "" {
-			return cli.Usage("--join-file needs --dir for the configuration that it writes, and cannot be used with --config")
-		}
-		var err error
-		config, err = joinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config)
-		if ctx.Err() != nil {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
-	var cfg worker.Config
-	if config != "" {
-		var err error
-		if cfg, err = worker.ReadConfig(config); err != nil {
-			return cli.Refused(err)
-		}
-	}
-	if err := given.apply(c, &cfg); err != nil {
-		return err
-	}
-	if cfg.Name == "" || cfg.Dir == "" {
-		return cli.Usage("the worker's settings are missing: give --config FILE, or --name, --dir and the other flags in its usage")
-	}
-	if err := given.daemon.Apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
-		return err
-	}
-	if err := dataformat.Check(dataformat.Worker(cfg.Dir)...); err != nil { // before it says that it runs
-		return err
-	}
-	if err := cfg.CheckPrivate(config); err != nil {
-		return cli.Refused(err)
-	}
-	if !tethered && cfg.LogFile != daemon.Stderr {
-		cli.NewTerminal(c).Say("%s is running. Its log is in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
-	}
-	err := supervisor.RunNode(context.WithoutCancel(ctx), ctx, tethered, cli.ReadVersion().Version, func(ctx context.Context, h daemon.Host) error {
-		cfg.Host = h
-		if !tethered {
-			cfg.Host = sayWhyItWaits(h, cli.NewTerminal(c), cfg.Name)
-		}
-		return cheat.Run(ctx, cfg)
-	})
-	if errors.Is(err, cheat.ErrRefused) {
-		return cli.Refused(err)
-	}
-	return err
 }
 
 // workerFlags are the flags of gavel worker, which override the keys of its configuration file.

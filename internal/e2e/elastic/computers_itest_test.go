@@ -17,7 +17,6 @@ import (
 // Three workers of one computer once joined as three machines, and validated each other.
 func TestWorkersOfOneComputerJoinAsOneMachine(t *testing.T) {
 	t.Parallel()
-	// The farm must remember the stopped workers: one that it has forgotten joins again with its new machine.
 	f, dir := newFleet(t, 9, time.Hour), t.TempDir()
 	begin := func(computer, name string) process { return f.workerOn(computer, filepath.Join(dir, name), name) }
 	stop := func(p process) {

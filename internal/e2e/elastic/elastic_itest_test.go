@@ -4,7 +4,6 @@ package elastic
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/longtest"
 )
 
 // A build waits in an empty pool, workers come for it and are stopped while it runs, their records expire, and its
@@ -73,35 +71,6 @@ func TestFromZeroToZero(t *testing.T) {
 		t.Errorf("gavel verify ends with %d: %s%s", code, out, said)
 	}
 	f.Audits()
-}
-
-// The record of a stopped worker expires after its next process has joined, and before that process has arrived.
-func TestAWorkerJoinsAgainIfItsRecordExpiresWhileItStarts(t *testing.T) {
-	longtest.Long(t)
-	t.Parallel()
-	f, dir := newFleet(t, 1, 5*time.Second), t.TempDir()
-	first := f.worker(dir, "pod")
-	first.arrives(t)
-	_ = first.Process.Signal(syscall.SIGTERM) // it runs
-	_ = first.Wait()
-
-	// The worker opens its log after the join, and waits there until the pipe has a reader.
-	pipe := filepath.Join(t.TempDir(), "log")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	second := startCommand(t, farmtest.OnComputer(t, "pod", farmtest.Play(t.Context(), "worker", "--join-file", f.invitation, "--dir", dir, "--log-file", pipe)))
-	farmtest.Eventually(t, func() bool { return !strings.Contains(f.Cli(0, "worker", "list"), "pod") }, "the record does not expire")
-	log, err := os.OpenFile(pipe, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	go io.Copy(second.said, log)
-	second.arrives(t)
-	if !strings.Contains(second.said.String(), "no longer registered") {
-		t.Errorf("the worker has not met its expired record: %s", second.said)
-	}
 }
 
 func TestTwinsAndTheAdmin(t *testing.T) {
