@@ -64,7 +64,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *fetchproof.Named, 
 	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
 	if len(outputs) == 0 {
 		s.request.File = filepath.Join(filepath.Dir(s.request.Bundle), dossier.FileManifest)
-		return s.check(ctx, name+", which has no output")
+		return s.check(ctx, name+", which has made no file")
 	}
 	if err := n.Farm.DownloadUnchecked(ctx, n.ID, dir); err != nil {
 		return nil, err
