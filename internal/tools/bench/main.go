@@ -80,6 +80,7 @@ func run(ctx context.Context, gavel string, benchmark runner) (err error) {
 		return err
 	}
 	f := &farms{gavel: gavel, dir: dir, addresses: map[string]string{}}
+	defer f.stop() // after a panic
 	err = benchmark(ctx, f)
 	f.stop()
 	if err != nil && ctx.Err() == nil && f.pid != 0 {
