@@ -14,6 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 )
 
 // --on-unverified warn gave status 0 to a build that had failed or never run. gavel download gave status 0 to whatever
@@ -35,7 +36,7 @@ func TestEachCommandGivesTheStatusOfTheOutcome(t *testing.T) {
 	})
 	t.Run("a write that fails", func(t *testing.T) { checkFullDisk(t, f) })
 	projects := map[string]*project{}
-	for _, r := range rows() {
+	for _, r := range longtest.Some(t, 12, rows()) {
 		if projects[r.script] == nil {
 			projects[r.script] = newProject(t, farm, r.script)
 		}

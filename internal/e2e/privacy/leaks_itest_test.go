@@ -5,11 +5,16 @@ package privacy
 import (
 	"slices"
 	"testing"
+
+	"gavel/internal/testkit/longtest"
 )
 
 func TestNoCanaryLeavesAPrivateFarm(t *testing.T) { testCanaries(t, true) }
 
-func TestNoCanaryLeavesAFarmWithPrices(t *testing.T) { testCanaries(t, false) }
+func TestNoCanaryLeavesAFarmWithPrices(t *testing.T) {
+	longtest.Long(t)
+	testCanaries(t, false)
+}
 
 // testCanaries uses a farm with default settings, and wants each reader to find exactly what is meant for her. Then it
 // opens the guards one by one, and wants the same searches to find each canary.

@@ -74,7 +74,7 @@ type trial struct {
 }
 
 // testChanges commits a change, and checks the old file. It must pass exactly if gavel run then submits the same actions.
-// The new file must always pass. To repeat the cases of one kind, give -run /changes/^KIND.
+// The new file must fitting pass. To repeat the cases of one kind, give -run /changes/^KIND.
 func (w *world) testChanges(t *testing.T) {
 	trials := chooseTrials(t, w.baselines(t))
 	var names, firstNames []string
@@ -141,16 +141,16 @@ func (w *world) baselines(t *testing.T) []*baseline {
 }
 
 func chooseTrials(t *testing.T, baselines []*baseline) []*trial {
-	var always, others []*trial
+	var fitting, others []*trial
 	for _, b := range baselines {
 		for _, c := range slices.Concat(fieldChanges, fileChanges) {
 			if b.kind.name == limited && c.about == nil || slices.Contains(c.about, b.kind.name) {
-				always = append(always, &trial{baseline: b, change: c})
+				fitting = append(fitting, &trial{baseline: b, change: c})
 			} else {
 				others = append(others, &trial{baseline: b, change: c})
 			}
 		}
 	}
 	rand.New(rand.NewPCG(longtest.Seed(t), 0)).Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	return append(always, others[:min(len(others), longtest.Runs(manyPairs, fewPairs))]...)
+	return append(longtest.Some(t, 24, fitting), others[:min(len(others), longtest.Runs(manyPairs, fewPairs))]...)
 }

@@ -343,7 +343,7 @@ var honestFiles = map[string]func(p *project){
 
 // testHonestFiles checks files of many kinds of projects and clones.
 func (w *world) testHonestFiles(t *testing.T) {
-	names := slices.Sorted(maps.Keys(honestFiles))
+	names := longtest.Some(t, 12, slices.Sorted(maps.Keys(honestFiles)))
 	sideBySide(t, names, func(t *testing.T, i int) {
 		honestFiles[names[i]](w.newProject(t, t.TempDir(), fmt.Sprint("honest: ", names[i])))
 	})

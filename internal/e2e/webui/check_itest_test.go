@@ -193,6 +193,7 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 }
 
 func (s *scene) savedPageChecks(t *testing.T) {
+	longtest.Long(t)
 	answer, err := http.Get(s.url + "/check")
 	succeed(t, err)
 	defer func() { _ = answer.Body.Close() }()
@@ -242,6 +243,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 
 // proofIsDropped checks proofs with a saved page and no network.
 func (s *scene) proofIsDropped(t *testing.T) {
+	longtest.Long(t)
 	f, dir := prooftest.New(t), t.TempDir()
 	write := func(name string, content []byte, err error) string {
 		succeed(t, errors.Join(err, os.WriteFile(filepath.Join(dir, name), content, 0o644)))

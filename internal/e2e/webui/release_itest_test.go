@@ -5,6 +5,7 @@ package webui
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"gavel/internal/proof/headline"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
 	checking "gavel/verify/page"
@@ -28,10 +30,12 @@ func TestAReleaseIsCheckedInTheBrowser(t *testing.T) {
 	browser := startBrowser(t)
 	server := httptest.NewServer(checking.Handler())
 	defer server.Close()
-	for name, c := range map[string]struct{ layout, address string }{ // a saved page reads a folder in another way
+	cases := map[string]struct{ layout, address string }{ // a saved page reads a folder in another way
 		"directories, saved page": {"", "file://" + saved},
 		"flat, served page":       {releasetest.Flat, server.URL},
-	} {
+	}
+	for _, name := range longtest.Some(t, 1, slices.Sorted(maps.Keys(cases))) {
+		c := cases[name]
 		t.Run(name, func(t *testing.T) {
 			p := releasetest.New(t, prooftest.New(t))
 			r := p.Release(releasetest.Order{Release: c.layout})

@@ -14,6 +14,7 @@ import (
 
 	"gavel/internal/project/detect"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 )
 
 const (
@@ -56,6 +57,9 @@ var shipped = map[string]struct {
 func TestReleaseJobsMakeWhatIsPublished(t *testing.T) {
 	for name, c := range shipped {
 		t.Run(name, func(t *testing.T) {
+			if name == "Automake" || name == "Meson" {
+				longtest.Long(t)
+			}
 			t.Parallel()
 			source, work := t.TempDir(), filepath.Join(t.TempDir(), "work")
 			files.Write(t, source, c.files)

@@ -3,6 +3,7 @@
 package upload
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	reapi "gavel/api/action"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/attest"
 	"gavel/verify/gitsource"
 )
@@ -78,7 +80,7 @@ func TestGitDescribesTheSmallRepository(t *testing.T) {
 		git status --short .; git ls-files --stage; `
 	shared := t.TempDir()
 	script(t, shared, monorepo)
-	for name, c := range map[string]struct{ format, change, dir, more string }{
+	cases := map[string]struct{ format, change, dir, more string }{
 		"clean":        {more: "git diff --exit-code; git -C other/lib describe --tags --dirty"},
 		"sha256":       {format: "--object-format=sha256"},
 		"changed":      {change: "echo 9 >svc/in; rm other/in; echo new >new; git mv svc/run svc/moved; echo 2 >other/lib/lib.c; git config status.renames false"},
@@ -88,7 +90,9 @@ func TestGitDescribesTheSmallRepository(t *testing.T) {
 		"kept back":    {change: "echo other/in >.gavelignore; git add .; git commit -qm ignore"},
 		"sparse":       {change: "git sparse-checkout set other"},
 		"on a tag":     {change: "git checkout -q v1"},
-	} {
+	}
+	for _, name := range longtest.Some(t, 3, slices.Sorted(maps.Keys(cases))) {
+		c := cases[name]
 		t.Run(name, func(t *testing.T) {
 			top, clone := t.TempDir(), "git clone -q --recursive "+shared+"/origin src"
 			if c.format != "" {

@@ -3,10 +3,13 @@
 package upload
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/longtest"
 )
 
 // privateHistory defines the shell function hide, which puts S3CRET into each private place of the clone in the current
@@ -24,7 +27,7 @@ const privateHistory = `drop() { echo S3CRET $1 >dropped; git add dropped; git c
 
 // gavel submit uploaded all of .git/objects, so workers read the stash and commits that were reset away.
 func TestNoUploadHasPrivateHistory(t *testing.T) {
-	for name, c := range map[string]struct{ setup, dir, gitDir string }{
+	cases := map[string]struct{ setup, dir, gitDir string }{
 		"clone":     {"git clone -q origin src; cd src; hide", "src", ".git"},
 		"subfolder": {"git clone -q origin src; cd src; hide", "src/part", ".git"},
 		"worktree":  {"git -C origin worktree add -q ../src; cd src; hide", "src", ".git"},
@@ -35,7 +38,9 @@ func TestNoUploadHasPrivateHistory(t *testing.T) {
 		"ignored":   {"git init -q src; echo deps >src/.gitignore; git clone -q origin src/deps/lib; cd src/deps/lib; hide", "src", "deps/lib/.git"},
 		"submodule": {"git init -q src; cd src; git submodule -q add ../origin lib; git commit -qm lib; cd lib; hide", "src", "lib/.git"},
 		"bare":      {"(cd origin; hide); mkdir src; cp -r origin/.git src/mirror; git -C src/mirror config core.bare true", "src", "mirror"},
-	} {
+	}
+	for _, name := range longtest.Some(t, 3, slices.Sorted(maps.Keys(cases))) {
+		c := cases[name]
 		t.Run(name, func(t *testing.T) {
 			top := t.TempDir()
 			script(t, top, privateHistory+c.setup)
