@@ -67,11 +67,6 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files, 
 	$(STATICCHECK) $(TAGGED)
 	$(ACTIONLINT) .github/workflows/*.yml
 
-cross: clients ## compile and vet the clients for macOS and Windows, and all of gavel for linux/arm64; nothing is run
-	@set -e; for system in $(CLIENTS); do export GOOS=$${system%-*} GOARCH=$${system#*-}; $(GO) vet $(CLIENT_PACKAGES); done
-	GOOS=linux GOARCH=arm64 $(GO) build -o bin/linux-arm64/ ./cmd/gavel
-	GOOS=linux GOARCH=arm64 $(GO) vet -tags itest ./...
-
 journeys: build ## the pages of docs/journeys, two at a time, typed by ordinary users on machines in network namespaces (needs root)
 	go build -o bin/futureclock ./internal/tools/futureclock
 	sh .ci/tools
@@ -93,6 +88,11 @@ race: ## raftfsm, verify and the packages with concurrency, under the race detec
 	GAVEL_TEST_QUICK=$(QUICK) CGO_ENABLED=1 $(GO) test -race -vet=off $(SHORT) -count=1 -p $(PACKAGES) -timeout 60m $(RACED)
 
 ## Before a release
+
+cross: clients ## compile and vet the clients for macOS and Windows, and all of gavel for linux/arm64; nothing is run
+	@set -e; for system in $(CLIENTS); do export GOOS=$${system%-*} GOARCH=$${system#*-}; $(GO) vet $(CLIENT_PACKAGES); done
+	GOOS=linux GOARCH=arm64 $(GO) build -o bin/linux-arm64/ ./cmd/gavel
+	GOOS=linux GOARCH=arm64 $(GO) vet -tags itest ./...
 
 long: ## all that CI leaves out, with a new seed: hours; PARTS='upgrade fuzz' SEED=7 repeats some parts
 	@bash $(SCRIPTS)/long $(PARTS)
