@@ -135,6 +135,9 @@ var bazelFarms = []string{"c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "047205
 func TestReleasedBazelFarms(t *testing.T) {
 	for _, name := range bazelFarms {
 		t.Run(name, func(t *testing.T) {
+			if name != bazelFarms[0] && name != bazelFarms[len(bazelFarms)-1] {
+				longtest.Long(t) // TestReleasedFarmsLiveOn opens the farm of every release
+			}
 			f := farmtest.UnpackStopped(t, filepath.Join(releasedFarms, name+".tar.xz"))
 			b := openBazelFarm(t, f)
 			cached, direct := b.actions("cached.txt"), b.actions("direct.txt")

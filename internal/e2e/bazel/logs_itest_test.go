@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/longtest"
 )
 
 // declaresLogs writes the package of testdata/logs, whose libraries get these exec_properties.
@@ -36,6 +37,7 @@ func (c *checkout) says(want int, line string, texts ...string) string {
 
 // The parts share one farm and one server of Bazel, whose start takes most of the time.
 func TestGavelBazelKeepsLogsAndAPage(t *testing.T) {
+	longtest.Long(t)
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
 	c := newCheckout(t, f, filepath.Join(f.Dir, "keys", "local"))
 	c.confirmsALibraryBesideItsLog()

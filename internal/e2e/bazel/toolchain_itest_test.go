@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/longtest"
 )
 
 // toolchainAdvice is the end of the advice after a build that has failed because the compilers differ.
@@ -104,6 +105,7 @@ func onThisMachine(args ...string) *exec.Cmd { return exec.Command(args[0], args
 
 // The client is this machine. The variable CC makes Bazel find no compiler, or one that the workers lack.
 func TestBazelUsesTheFarmsCompiler(t *testing.T) {
+	longtest.Long(t)
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
 	c := newCompilingClient(t, f)
 	if isBazel7(t) {

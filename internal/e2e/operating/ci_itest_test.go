@@ -17,6 +17,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/dossier"
 )
 
@@ -24,6 +25,7 @@ import (
 // address, and a key or an OpenID token. The farm listens on all addresses, after a restart too. It is a trial farm, so
 // the jobs allow that.
 func TestCIExamples(t *testing.T) {
+	longtest.Long(t)
 	listen := "0.0.0.0:0"
 	if (&newfarm.Settings{Coordinators: 1, Listen: listen}).ChoosePorts() != nil {
 		listen = "127.0.0.1:0" // this machine has no network
