@@ -80,13 +80,15 @@ func run(ctx context.Context, gavel string, benchmark runner) (err error) {
 		return err
 	}
 	f := &farms{gavel: gavel, dir: dir, addresses: map[string]string{}}
-	defer f.stop() // after a panic
-	err = benchmark(ctx, f)
-	f.stop()
-	if err != nil && ctx.Err() == nil && f.pid != 0 {
-		return fmt.Errorf("%w\nThe farms and their logs stay in %s", err, dir)
-	}
-	return errors.Join(err, remove(dir))
+	defer func() {
+		if err != nil && ctx.Err() == nil && f.pid != 0 {
+			err = fmt.Errorf("%w\nThe farms and their logs stay in %s", err, dir)
+		} else {
+			err = errors.Join(err, remove(dir))
+		}
+	}()
+	defer f.stop()
+	return benchmark(ctx, f)
 }
 
 // remove deletes a directory in which Bazel and workers have made directories read-only.
