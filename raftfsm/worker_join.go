@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// joinWorker admits a worker that has an invitation. A worker repeats the command each time that it starts.
+// joinWorker admits a worker that has an invitation. A worker that keeps its invitation repeats the command at each start.
 func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 	if a, ok := s.participants.account(id); ok {
 		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
