@@ -3,6 +3,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -19,32 +20,40 @@ import (
 
 // joinWhenTheFarmAnswers joins, and tries again while no coordinator answers, until ctx ends.
 //
-// A worker that has joined before tries once, because the farm may have forgotten it. Without an answer it starts all
-// the same, and then waits as every worker does.
+// A worker that has joined before joins again, because the farm may have forgotten it. It starts also if no coordinator
+// answers, so then the tries go on in the background.
 func (n *newcomer) joinWhenTheFarmAnswers(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	old, err := worker.ReadConfig(filepath.Join(n.dir, ConfigName))
 	joined := err == nil // n.join reports a configuration that cannot be read
 	if joined {
 		v.Addresses = n.knownAddresses(slices.Concat(v.Addresses, old.Endpoints))
 	}
-	pause := retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}
-	for said := false; ; said = true {
-		err := n.joinWhenThereIsRoom(ctx, term, v)
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err == nil || cli.StatusOf(err) != client.ExitNoFarm:
-			return err
-		case joined:
-			return nil
-		case !said:
-			term.Say("waits for a coordinator, and joins when one answers: %v", err)
+	if err = n.joinWhenThereIsRoom(ctx, term, v); ctx.Err() != nil || !unanswered(err) {
+		return cmp.Or(ctx.Err(), err)
+	}
+	if !joined {
+		term.Say("waits for a coordinator, and joins when one answers: %v", err)
+		return n.keepJoining(ctx, term, v)
+	}
+	go func() {
+		if err := n.keepJoining(ctx, term, v); err != nil && ctx.Err() == nil {
+			term.Say("warning: the worker goes on as it has joined before, because the invitation does not work now: %v", err)
 		}
-		if !pause.Pause(ctx) {
-			return ctx.Err()
+	}()
+	return nil
+}
+
+// keepJoining tries to join until a coordinator answers, or ctx ends.
+func (n *newcomer) keepJoining(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
+	for pause := (retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}); pause.Pause(ctx); {
+		if err := n.joinWhenThereIsRoom(ctx, term, v); !unanswered(err) {
+			return cmp.Or(ctx.Err(), err)
 		}
 	}
+	return ctx.Err()
 }
+
+func unanswered(err error) bool { return err != nil && cli.StatusOf(err) == client.ExitNoFarm }
 
 // knownAddresses returns the given addresses and those of the coordinators that the worker has last seen, each once.
 // All coordinators that an invitation names may have been replaced.

@@ -39,10 +39,11 @@ func TestUnattendedWorkerOutlastsASilentFarm(t *testing.T) {
 		v := &invitation.Invitation{JoinInvitation: build.JoinInvitation{Cluster: build.ID{1}}, Addresses: []string{"127.0.0.1:1"}}
 		join := func() (string, error) {
 			ctx, cancel := context.WithTimeout(silent, 10*time.Minute)
-			defer cancel()
 			said, c := new(strings.Builder), new(cobra.Command)
 			c.SetErr(said)
 			err := n.joinWhenTheFarmAnswers(ctx, cli.NewTerminal(c), v)
+			cancel()
+			synctest.Wait() // the tries in the background end
 			return said.String(), err
 		}
 		said, err := join()

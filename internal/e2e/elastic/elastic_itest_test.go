@@ -73,6 +73,22 @@ func TestFromZeroToZero(t *testing.T) {
 	f.Audits()
 }
 
+func TestAForgottenWorkerReturnsAlthoughItStartsBeforeTheFarm(t *testing.T) {
+	t.Parallel()
+	f, dir := newFleet(t, 1, time.Second), t.TempDir()
+	w := f.worker(dir, "pod")
+	w.arrives(t)
+	w.stop(t)
+	farmtest.Eventually(t, func() bool { return len(f.workers()) == 0 }, "the record does not expire")
+	f.coordinator.stop(t)
+
+	w = f.worker(dir, "pod")
+	farmtest.Eventually(t, func() bool { return strings.Contains(w.said.String(), "pod: no coordinator answers") }, "the worker does not start: %s", w.said)
+	f.startCoordinator()
+	w.arrives(t)
+	w.stop(t)
+}
+
 func TestTwinsAndTheAdmin(t *testing.T) {
 	t.Parallel()
 	f, dir, clone := newFleet(t, 1, time.Second), t.TempDir(), t.TempDir()

@@ -4,6 +4,7 @@ package elastic
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -24,8 +25,9 @@ import (
 // fleet is a private farm of one coordinator, with a reusable invitation and no worker yet.
 type fleet struct {
 	*farmtest.Farm
-	invitation string // its file
-	metrics    string // HOST:PORT
+	coordinator process
+	invitation  string // its file
+	metrics     string // HOST:PORT
 }
 
 type process struct {
@@ -59,6 +61,14 @@ func (p process) arrives(t *testing.T) {
 	farmtest.Eventually(t, func() bool { return strings.Contains(p.said.String(), "arrived") }, "a worker does not arrive: %s", p.said)
 }
 
+// stop sends SIGTERM, and waits until the process has ended without an error.
+func (p process) stop(t *testing.T) {
+	t.Helper()
+	if err := errors.Join(p.Process.Signal(syscall.SIGTERM), p.Wait()); err != nil {
+		t.Fatalf("a process ended with %v: %s", err, p.said)
+	}
+}
+
 // newFleet starts a farm that takes atOnce workers, and that forgets a worker forgetAfter after it has left.
 func newFleet(t *testing.T, atOnce int, forgetAfter time.Duration) *fleet {
 	t.Helper()
@@ -67,15 +77,20 @@ func newFleet(t *testing.T, atOnce int, forgetAfter time.Duration) *fleet {
 	if code, _, said := farmtest.Call(t.Context(), "cluster", "init", "--private", "--dir", f.Dir, "--listen", "127.0.0.1:0"); code != 0 {
 		t.Fatal(said)
 	}
-	start(t, "coordinator", "--config", filepath.Join(f.Dir, "coordinator.json"), "--metrics-listen", f.metrics)
-	if code, _, stderr := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", f.Dir); code != client.ExitDone {
-		t.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
-	}
+	f.startCoordinator()
 	line := f.Cli(0, "cluster", "invite", "--worker", "--operator", "acme", "--reusable", "--at-once", strconv.Itoa(atOnce), "--forget-after", forgetAfter.String())
 	if err := os.WriteFile(f.invitation, []byte(line), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return f
+}
+
+func (f *fleet) startCoordinator() {
+	f.T.Helper()
+	f.coordinator = start(f.T, "coordinator", "--config", filepath.Join(f.Dir, "coordinator.json"), "--metrics-listen", f.metrics)
+	if code, _, stderr := farmtest.Call(f.T.Context(), "cluster", "status", "--wait", "--farm", f.Dir); code != client.ExitDone {
+		f.T.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
+	}
 }
 
 // worker starts a worker as a container would, on a computer of its own.
