@@ -166,3 +166,15 @@ func TestTheTwoProgramsTakeTurnsInGoingFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestAProgramKeepsItsIndexWhenItGoesFirst(t *testing.T) {
+	var got []string
+	for round := range 2 {
+		for i, program := range alternately([]string{"new", "old"}, round) {
+			got = append(got, fmt.Sprint(i, program))
+		}
+	}
+	if want := "[1old 0new 0new 1old]"; fmt.Sprint(got) != want {
+		t.Errorf("two rounds have the order %v, want %s", got, want)
+	}
+}

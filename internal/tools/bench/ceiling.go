@@ -86,8 +86,8 @@ func ceilingCommand() runner {
 // medians lets the programs take turns, and returns the measurement with the median rate of each.
 func (c ceiling) medians(ctx context.Context, f *farms, programs []string, workers, runs int) ([]capacity, error) {
 	all := make([][]capacity, len(programs))
-	for range runs {
-		for i, program := range programs {
+	for run := range runs {
+		for i, program := range alternately(programs, run) {
 			f.gavel = program
 			name := fmt.Sprintf("ceiling-%d", i)
 			got, err := c.measure(ctx, f, name, workers)

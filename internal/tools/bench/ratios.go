@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -250,4 +251,12 @@ func inTurn(ways []way, round int) []way {
 		}
 	}
 	return ways
+}
+
+// alternately yields the programs with their indexes, and in every other round the last one first, for the reason of inTurn.
+func alternately[T any](programs []T, round int) iter.Seq2[int, T] {
+	if round%2 == 0 {
+		return slices.Backward(programs)
+	}
+	return slices.All(programs)
 }

@@ -35,7 +35,7 @@ func startCommand() runner {
 		}
 		got := make([][]sample, len(all))
 		for run := range *runs + 1 {
-			for i, f := range all {
+			for i, f := range alternately(all, run) {
 				took, err := f.timeStart(ctx, run)
 				if err != nil {
 					return fmt.Errorf("%s: %w", f.gavel, err)
