@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -169,17 +168,7 @@ func (c ceiling) startCluster(ctx context.Context, f *farms, name string) (coord
 	if _, err := f.start(ctx, name, flags...); err != nil {
 		return nil, err
 	}
-	return stopOnlyWorker(f.path(name))
-}
-
-// stopOnlyWorker stops the worker of a farm that gavel up runs with one, and returns the coordinators.
-func stopOnlyWorker(farm string) (coordinators []farmdir.Node, err error) {
-	file, err := farmdir.Dir(farm).Read()
-	if err != nil {
-		return nil, err
-	}
-	last := len(file.Nodes) - 1
-	return file.Nodes[:last], syscall.Kill(file.Nodes[last].PID, syscall.SIGTERM)
+	return stopWorkers(f.path(name), 1)
 }
 
 // packedLog has the coordinators pack their logs, as they do every ten minutes, and returns the bytes of the first one.

@@ -127,7 +127,8 @@ func (l *line) copySeconds(ctx context.Context, size int) (float64, error) {
 	return time.Since(began).Seconds(), err
 }
 
-// moveWorkers drains the workers that gavel up has started beside a farm's coordinators, and starts as many at the far site.
+// moveWorkers stops the workers that gavel up has started beside a farm's coordinators, and starts as many at the far site.
+// A drain is not enough: a drained worker still counts as a party, so gavel confirm would find the draw too narrow.
 func (f *farms) moveWorkers(ctx context.Context, name string, workers int) error {
 	farm := f.path(name)
 	for i := 1; i <= workers; i++ {
@@ -147,11 +148,9 @@ func (f *farms) moveWorkers(ctx context.Context, name string, workers int) error
 		if _, err := f.serve(ctx, worker, " is running", func(life context.Context) *exec.Cmd { return f.line.command(life, f.gavel, args...) }); err != nil {
 			return err
 		}
-		if _, err := output(command(ctx, f.gavel, "worker", "drain", fmt.Sprint("worker-", i), "--farm", farm)); err != nil {
-			return err
-		}
 	}
-	return nil
+	_, err := stopWorkers(farm, workers)
+	return err
 }
 
 // tunnel returns an address at the far site that leads to a farm over TLS, which Debian 12's Bazel cannot speak.

@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"syscall"
 	"time"
+
+	"gavel/internal/farmdir"
 )
 
 const (
@@ -185,4 +188,17 @@ func (f *farms) stop() {
 		stop()
 	}
 	f.stops = nil
+}
+
+// stopWorkers stops the n workers that gavel up runs in a farm, and returns the coordinators.
+func stopWorkers(farm string, n int) (coordinators []farmdir.Node, err error) {
+	file, err := farmdir.Dir(farm).Read()
+	if err != nil {
+		return nil, err
+	}
+	first := len(file.Nodes) - n
+	for _, worker := range file.Nodes[first:] {
+		err = errors.Join(err, syscall.Kill(worker.PID, syscall.SIGTERM))
+	}
+	return file.Nodes[:first], err
 }

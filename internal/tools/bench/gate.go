@@ -89,7 +89,7 @@ func (g gateBench) fill(ctx context.Context, f *farms) error {
 	if err != nil {
 		return err
 	}
-	if _, err := stopOnlyWorker(g.path("farm")); err != nil {
+	if _, err := stopWorkers(g.path("farm"), 1); err != nil {
 		return err
 	}
 	workers, err := fleet.Join(ctx, g.path("farm"), gateWorkers)
