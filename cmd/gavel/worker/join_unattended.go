@@ -63,7 +63,8 @@ type Supervised struct {
 // Check returns an error if this user cannot run the worker's kind of sandbox. It sends nothing.
 func (s Supervised) Check() error { return s.newcomer().check() }
 
-// Join does what gavel worker --join-file does before it runs the worker. It prints nothing if the worker has joined before.
+// Join does what gavel worker --join-file does before it runs the worker. If the worker has joined before and no
+// coordinator answers, Join returns, and its tries use term and v until ctx ends.
 func (s Supervised) Join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	return s.newcomer().joinWhenTheFarmAnswers(ctx, term, v)
 }

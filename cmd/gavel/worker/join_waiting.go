@@ -23,12 +23,8 @@ import (
 // A worker that has joined before joins again, because the farm may have forgotten it. It starts also if no coordinator
 // answers, so then the tries go on in the background.
 func (n *newcomer) joinWhenTheFarmAnswers(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
-	old, err := worker.ReadConfig(filepath.Join(n.dir, ConfigName))
-	joined := err == nil // n.join reports a configuration that cannot be read
-	if joined {
-		v.Addresses = n.knownAddresses(slices.Concat(v.Addresses, old.Endpoints))
-	}
-	if err = n.joinWhenThereIsRoom(ctx, term, v); ctx.Err() != nil || !unanswered(err) {
+	joined, err := n.tryToJoin(ctx, term, *v)
+	if ctx.Err() != nil || !unanswered(err) {
 		return cmp.Or(ctx.Err(), err)
 	}
 	if !joined {
@@ -37,7 +33,7 @@ func (n *newcomer) joinWhenTheFarmAnswers(ctx context.Context, term *cli.Termina
 	}
 	go func() {
 		if err := n.keepJoining(ctx, term, v); err != nil && ctx.Err() == nil {
-			term.Say("warning: the worker goes on as it has joined before, because the invitation does not work now: %v", err)
+			term.Say("warning: the invitation does not work now: %v. If the farm has forgotten this worker, it gets no work until you restart it with a new invitation", err)
 		}
 	}()
 	return nil
@@ -46,11 +42,20 @@ func (n *newcomer) joinWhenTheFarmAnswers(ctx context.Context, term *cli.Termina
 // keepJoining tries to join until a coordinator answers, or ctx ends.
 func (n *newcomer) keepJoining(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	for pause := (retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}); pause.Pause(ctx); {
-		if err := n.joinWhenThereIsRoom(ctx, term, v); !unanswered(err) {
+		if _, err := n.tryToJoin(ctx, term, *v); !unanswered(err) {
 			return cmp.Or(ctx.Err(), err)
 		}
 	}
 	return ctx.Err()
+}
+
+// tryToJoin reports whether the worker had joined before. Such a worker also tries the addresses that it knows now.
+func (n *newcomer) tryToJoin(ctx context.Context, term *cli.Terminal, v invitation.Invitation) (joined bool, err error) {
+	old, err := worker.ReadConfig(filepath.Join(n.dir, ConfigName))
+	if joined = err == nil; joined { // n.join reports a configuration that cannot be read
+		v.Addresses = n.knownAddresses(slices.Concat(v.Addresses, old.Endpoints))
+	}
+	return joined, n.joinWhenThereIsRoom(ctx, term, &v)
 }
 
 func unanswered(err error) bool { return err != nil && cli.StatusOf(err) == client.ExitNoFarm }

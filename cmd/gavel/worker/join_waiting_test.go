@@ -60,6 +60,21 @@ func TestUnattendedWorkerOutlastsASilentFarm(t *testing.T) {
 			t.Errorf("a worker that has joined ends with %v, and says %q. It tried its own address: %t", err, said, tried)
 		}
 
+		running, stop := context.WithCancel(silent)
+		if err := n.joinWhenTheFarmAnswers(running, cli.NewTerminal(new(cobra.Command)), v); err != nil {
+			t.Fatal(err)
+		}
+		config.Endpoints = []string{"127.0.0.1:3"}
+		if err := farmdir.WriteJSON(filepath.Join(n.dir, ConfigName), config); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		stop()
+		synctest.Wait()
+		if _, tried := dialled.Load("127.0.0.1:3"); !tried {
+			t.Error("a worker that has started does not try to join at the farm's new address")
+		}
+
 		v.Cluster = build.ID{2}
 		if _, err = join(); err == nil || !strings.Contains(err.Error(), "another farm") {
 			t.Errorf("with the invitation of another farm: %v", err)
