@@ -16,6 +16,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/citokens"
+	"gavel/coordinator/members"
 	"gavel/internal/proof/cirun"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -272,7 +273,7 @@ type vouchAnswer struct {
 func (j *jobs) gather(ctx context.Context, msg []byte, ask *gavelv1.VouchRequest) ([]build.Vouch, error) {
 	ctx, cancel := context.WithTimeout(ctx, jobVouchTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(slices.Clone(j.peers()), func(p Peer) bool { return j.memberKey(p.ID) == nil })
+	peers := slices.DeleteFunc(slices.Clone(j.peers()), func(p members.Peer) bool { return j.memberKey(p.ID) == nil })
 	answers := make(chan vouchAnswer, len(peers)+1)
 	own, err := j.Signer.Sign(msg)
 	answers <- vouchAnswer{build.Vouch{Coordinator: j.id, Signature: own}, j.Name, err}

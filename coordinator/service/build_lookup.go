@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -175,7 +176,7 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 
 // askArchive asks a peer for a build that has left the farm state. It returns nil if the
 // peer does not have the build or does not answer.
-func (s *Server) askArchive(ctx context.Context, p Peer, id build.ID) *build.Build {
+func (s *Server) askArchive(ctx context.Context, p members.Peer, id build.ID) *build.Build {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answer, err := p.Node.Archived(ctx, &gavelv1.GetBuildRequest{Build: id[:]})

@@ -16,16 +16,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// peers returns all other coordinators, including those that are joining or leaving.
-func (s *Server) peers() []Peer {
+// peers returns all other coordinators, including those that are joining or leaving. The caller must not change
+// the slice.
+func (s *Server) peers() []members.Peer {
 	if s.Members == nil {
-		return s.Peers
+		return nil
 	}
-	var out []Peer
-	for _, p := range s.Members.Others() {
-		out = append(out, Peer{ID: p.ID, Name: p.Name, Address: p.Address, Node: p.Node})
-	}
-	return out
+	return s.Members.Others()
 }
 
 // Coordinator returns the coordinator that makes a call. The call's token must be addressed to

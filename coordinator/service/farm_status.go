@@ -251,7 +251,7 @@ func (s *Server) Cluster(ctx context.Context, in *gavelv1.ClusterRequest) (*gave
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 			defer cancel()
-			answer, err := p.Node.Status(ctx, &gavelv1.StatusRequest{})
+			answer, err := s.Members.Status(ctx, p)
 			if err != nil {
 				answer = &gavelv1.NodeStatus{Name: p.Name, State: "unreachable", Address: p.Address, Error: status.Convert(err).Message()}
 			}

@@ -76,14 +76,6 @@ type Evidence interface {
 	LoggedBuilds(from, to uint64) ([]logpublisher.LoggedBuild, error)
 }
 
-// Peer is another coordinator.
-type Peer struct {
-	ID      build.ID
-	Name    string
-	Address string // HOST:PORT of its gRPC server
-	Node    gavelv1.NodeClient
-}
-
 // Config configures a Server.
 type Config struct {
 	Name      string // this coordinator's name
@@ -95,8 +87,7 @@ type Config struct {
 	Consensus Consensus
 	Duties    Duties
 	Archive   Archive
-	Peers     []Peer // the peers of a cluster that never changes; unused if Members is set
-	Members   *members.Set
+	Members   *members.Set                             // nil if there are no peers to call
 	Seats     func() []consensus.Seat                  // Raft's configuration; may be nil
 	Changing  func() string                            // describes the step that a membership change waits for; may be nil
 	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil

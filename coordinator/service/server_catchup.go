@@ -9,6 +9,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
 )
 
 // CatchUp waits until this coordinator has applied all entries committed before the call. It normally proposes an empty
@@ -59,7 +60,7 @@ var errNotLeading = errors.New("the coordinator does not lead")
 // awaitIndexOf waits until this coordinator has applied as many entries as the leader with this name.
 func (s *Server) awaitIndexOf(ctx context.Context, leader string) error {
 	peers := s.peers()
-	at := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == leader })
+	at := slices.IndexFunc(peers, func(p members.Peer) bool { return p.Name == leader })
 	if at < 0 {
 		return errNotLeading
 	}
