@@ -89,7 +89,7 @@ var faults = []fault{
 		if s.shifting(building) == nil {
 			return nil, nil
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second) // the farm waits a second for a silent coordinator
 		defer cancel()
 		view, err := s.front.client.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
 		synctest.Wait()
