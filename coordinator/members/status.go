@@ -12,9 +12,9 @@ import (
 
 // Status asks another coordinator for its status, and fails only if that coordinator does not answer now.
 //
-// After a failed dial, gRPC fails every call at once until its next dial, although the coordinator may have started
-// meanwhile. So Status then asks over a connection of its own. Waiting for the next dial would delay every answer
-// while a coordinator is stopped.
+// After a failed dial, gRPC fails every call until it dials again, although the coordinator may have started meanwhile.
+// Status then tries a new connection. If the coordinator is stopped, its machine refuses that at once. If the machine
+// is off, Status may wait until ctx ends.
 func (s *Set) Status(ctx context.Context, p Peer) (*gavelv1.NodeStatus, error) {
 	answer, err := p.Node.Status(ctx, &gavelv1.StatusRequest{})
 	if status.Code(err) != codes.Unavailable {
