@@ -198,7 +198,7 @@ func sendRules(ctx context.Context, f *client.Farm, m *build.SetRules) error {
 	slices.SortFunc(m.Known, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
 	if _, err := f.Do(ctx, build.TypeRules, m); err != nil {
 		if len(missing) > 0 {
-			return cli.Refused(fmt.Errorf("the rules were not changed: every coordinator must support rules version %d, but these do not: %s. Start this release on each of them, then try again", want, strings.Join(missing, ", ")))
+			return cli.Refused(fmt.Errorf("the rules were not changed: every coordinator must confirm that it knows rules version %d, and these did not: %s. Start this release on each of them, then try again", want, strings.Join(missing, ", ")))
 		}
 		return fmt.Errorf("the rules were not changed: %w", refusal.Plain(err))
 	}
