@@ -42,8 +42,8 @@ import (
 
 // releasedFarms has directories of farms as releases left them, each under the commit that
 // made it, with the accounts, builds and images that the release showed.
-// A format that no release has yet is named by its number. testdata/released/make and make-private
-// make such directories.
+// A format that no release has yet is named by its number. testdata/released/make, make-private and
+// make-market make such directories.
 const releasedFarms = "../../testdata/released"
 
 // A farm's directory that an earlier release made opens with every balance, build and
@@ -57,7 +57,7 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 	for _, archive := range archives {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
 		t.Run(name, func(t *testing.T) {
-			if !slices.Contains(compat.Releases, name) && !strings.HasPrefix(name, "format-") {
+			if !slices.Contains(compat.Releases, strings.TrimSuffix(name, "-market")) && !strings.HasPrefix(name, "format-") {
 				longtest.Long(t) // a format between two releases
 			}
 			f := farmtest.Unpack(t, archive)
@@ -127,7 +127,7 @@ func hasMarks(t *testing.T, f *farmtest.Farm) {
 }
 
 // bazelFarms are the archives in releasedFarms that testdata/released/make-private made.
-var bazelFarms = []string{"c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81"}
+var bazelFarms = []string{"c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81", "b4727526"}
 
 // A private farm on which Bazel has built with an earlier release serves its action cache, has its
 // attestations verified, and gives verdicts to its last direct answers. Under the newest rules the

@@ -23,7 +23,7 @@ var (
 	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	dropped  = regexp.MustCompile(`[^\pL\pN _-]`) // from a heading, in its anchor
-	earlier  = regexp.MustCompile(`\b([Rr]ules \d+|4ff4668|c4bcb39|beabdd49|0b7fcf57|1997cb3f|0472053b|818b05d0|ef2a0a81)\b`)
+	earlier  = regexp.MustCompile(`\b([Rr]ules \d+|4ff4668|c4bcb39|beabdd49|0b7fcf57|1997cb3f|0472053b|818b05d0|ef2a0a81|b4727526)\b`)
 	quoted   = regexp.MustCompile("`([A-Za-z.]+)`")
 )
 

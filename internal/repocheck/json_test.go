@@ -19,46 +19,47 @@ var encoded = []struct{ by, name string }{
 	{"submit, status, cancel, download", "api/client.Report"},
 	{"account deposit, account transfer, account payout", "cmd/gavel/account.moneyReport"},
 	{"account payout list (each), account payout cancel, treasurer list (each)", "cmd/gavel/account.payoutReport"},
-	{"account, account grant, account mint, account burn", "cmd/gavel.ledgerReport"},
+	{"account, account grant, account mint, account burn", "cmd/gavel/account.LedgerReport"},
 	{"audit, audit export", "verify/audit.Report"},
 	{"backup", "internal/node/backup.Head"},
 	{"builds (each)", "api/client.Listed"},
-	{"challenge", "cmd/gavel.challengeReport"},
+	{"challenge", "cmd/gavel/proof.ChallengeReport"},
 	{"ci list (each)", "api/client.CIRule"},
 	{"cluster recover", "internal/recovery.Report"},
-	{"cluster status", "cmd/gavel.clusterReport"},
-	{"cluster handover", "cmd/gavel.handoverReport"},
+	{"cluster status", "cmd/gavel/cluster.ClusterReport"},
+	{"cluster handover", "cmd/gavel/cluster.HandoverReport"},
 	{"cluster invite --list (each)", "cmd/gavel/cluster.InvitationReport"},
 	{"cluster rules", "cmd/gavel/cluster.RulesReport"},
 	{"confirm", "api/client.Confirmed"},
 	{"confirm FILE", "cmd/gavel/bazel.fileReport"},
-	{"demo", "cmd/gavel.demoSummary"},
-	{"diff", "cmd/gavel.diffAnswer"},
+	{"demo", "cmd/gavel/up.demoSummary"},
+	{"diff", "api/client.DiffAnswer"},
 	{"diff of two builds' actions", "cmd/gavel/builds.Difference"},
 	{"diff --release", "internal/published.Report"},
 	{"doctor", "cmd/gavel/doctor.report"},
 	{"flaky (each)", "api/client.Flaky"},
-	{"image list (each), image show", "cmd/gavel.imageReport"},
+	{"image list (each), image show", "cmd/gavel/image.ImageReport"},
 	{"init", "cmd/gavel/builds.InitReport"},
-	{"keys new, keys show", "cmd/gavel.shownKey"},
-	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
+	{"keys new, keys show", "cmd/gavel/keys.shownKey"},
+	{"keys history (each), keys revoke, keys rotate", "cmd/gavel/keys.KeyHistoryReport"},
 	{"keys token list (each)", "internal/reapi/tokenclient.Listed"},
 	{"lab attack", "cmd/gavel/lab.attackReport"},
 	{"lab attack --deviations", "cmd/gavel/lab.deviationsReport"},
-	{"lab candle", "cmd/gavel.candleReport"},
-	{"lab compare (each)", "cmd/gavel.compareRow"},
-	{"lab mechanisms (each)", "lab.Measured"},
-	{"lab simulate", "lab.Report"},
+	{"lab candle", "cmd/gavel/lab.candleReport"},
+	{"lab clear", "internal/lab/cases.Result"},
+	{"lab compare (each)", "cmd/gavel/lab.compareRow"},
+	{"lab mechanisms (each)", "internal/lab.Measured"},
+	{"lab simulate", "internal/lab.Report"},
 	{"lease bid --up-to", "cmd/gavel/market.rebidReport"},
-	{"lease list", "cmd/gavel.leaseReport"},
+	{"lease list", "cmd/gavel/market.LeaseReport"},
 	{"platform list", "cmd/gavel/bazel.listedPlatforms"},
-	{"pool list (each), pool create, pool show, lease bid, lease lend, ticket buy", "cmd/gavel.poolReport"},
-	{"pool show --case", "cmd/gavel.marketCase"},
-	{"pool verify (each)", "cmd/gavel.poolCheck"},
+	{"pool list (each), pool create, pool show, lease bid, lease lend, ticket buy", "cmd/gavel/market.poolReport"},
+	{"pool show --case", "cmd/gavel/market.MarketCase"},
+	{"pool verify (each)", "cmd/gavel/market.PoolCheck"},
 	{"prove, verify FILE", "internal/proof/check.Report"},
 	{"quote", "api/client.Quote"},
-	{"rebuild", "cmd/gavel.rebuildReport"},
-	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
+	{"rebuild", "cmd/gavel/rebuild.RebuildReport"},
+	{"rebuild deb, rebuild gotoolchain", "cmd/gavel/rebuild.PublishedReport"},
 	{"rebuild --release", "cmd/gavel/rebuild.Rebuilt"},
 	{"rebuild --published", "cmd/gavel/rebuild.Answer"},
 	{"recall", "cmd/gavel/proof.recallReport"},
@@ -69,13 +70,14 @@ var encoded = []struct{ by, name string }{
 	{"store status, store gc", "cmd/gavel/coordinator.StoreReport"},
 	{"team list (each)", "api/client.Team"},
 	{"team withdrawn (each)", "api/client.Fallen"},
-	{"ticket list", "cmd/gavel.lotteryReport"},
+	{"ticket list", "cmd/gavel/market.lotteryReport"},
 	{"ticket list --draw", "cmd/gavel/market.ticketCase"},
 	{"treasurer run (each)", "internal/money/payments.Event"},
 	{"verify", "verify/dossier.Report"},
 	{"verify of an invoice", "cmd/gavel/proof.invoiceReport"},
 	{"version", "cmd/gavel/cli.builtFrom"},
 	{"worker list (each)", "api/client.Worker"},
+	{"an error, with --json", "cmd/gavel/commands.jsonError"},
 	{"file of worker --config", "worker.Config"},
 	{"file of coordinator --config", "coordinator.Config"},
 	{"lines of treasurer run --bank: an answer", "internal/money/bank.answerLine"},
@@ -88,7 +90,7 @@ var encoded = []struct{ by, name string }{
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
 // moved and kept its name, but for its first letter's case, is found without a line here.
-var renamed = map[string]string{"cmd/gavel/internal/store.Report": "cmd/gavel/coordinator.StoreReport"}
+var renamed = map[string]string{}
 
 // Programs that read what a command prints as JSON find every key that they know, with the
 // same kind of value; and the files that people wrote for gavel have only keys that it knows.
@@ -152,7 +154,7 @@ func (p *program) brokenJSON(release string, listing []string) []compat.Break {
 	return broken
 }
 
-// typesNamed finds the type that is called like "cmd/gavel.buildReport", or else all types
+// typesNamed finds the type that is called like "api/client.Report", or else all types
 // of gavel with that last part, in whatever package and case.
 func (p *program) typesNamed(name string) []types.Type {
 	if now := renamed[name]; now != "" {

@@ -64,6 +64,9 @@ var protocolPackages = []string{
 // layout is the form of one record, hash or JSON document under one version.
 type layout struct{ version, form string }
 
+// renamedPackages turns the names of packages in older listings into today's.
+var renamedPackages = strings.NewReplacer("annex.Annex", "sideoutputs.Annex", "annex.Run", "sideoutputs.Run", "record evidence.", "record logleaves.")
+
 // Rules 12 added fields to transcripts, which kept their version. So release 1997cb3f calls an honest transcript "not a canonical
 // encoding", and cannot say that it needs an upgrade. Samples of older transcripts kept their bytes, so no golden file noticed.
 func TestPromisedLayouts(t *testing.T) {

@@ -12,10 +12,6 @@ import (
 // documented are the packages that the user docs show. The names of all other packages may change freely.
 var documented = []string{"gavel/api/client", "gavel/api/client/release", "gavel/api/refusal", "gavel/verify/dossier", "gavel/verify/audit"}
 
-// renamedPackages turns the names of internal packages in the releases' listings into today's.
-var renamedPackages = strings.NewReplacer("internal:dissent.", "internal:buildlog.", "internal:overview.", "internal:display.", "annex.Annex", "sideoutputs.Annex", "annex.Run", "sideoutputs.Run",
-	"internal:gate.", "internal:resultcheck.", "record evidence.", "record logleaves.")
-
 // A program that uses the documented packages of the last release still compiles.
 func TestPromisedGoAPI(t *testing.T) {
 	p, err := typed()
@@ -29,7 +25,7 @@ func TestPromisedGoAPI(t *testing.T) {
 		})
 	}
 	compat.Hold(t, ".", "go", list, func(t *testing.T, release string, lines []string) {
-		compat.Announced(t, ".", p.brokenGoAPI(release, strings.Split(renamedPackages.Replace(strings.Join(lines, "\n")), "\n")))
+		compat.Announced(t, ".", p.brokenGoAPI(release, lines))
 	})
 }
 

@@ -41,7 +41,7 @@ KEPT_IN  = ./internal/testkit/promtext $(addprefix ./coordinator/,citokens farmt
 QUICK ?= 1
 REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") $(KEPT_IN)
 
-# A release's version, such as 1.2.3; without it gavel says 0.9-dev.
+# A release's version, such as 1.2.3; without it gavel says 0.10-dev.
 VERSION ?=
 LDFLAGS ?=
 RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))

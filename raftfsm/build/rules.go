@@ -51,8 +51,7 @@ const fairDraft = 3
 // sizedDraft is the number of the draft (the development revision) of RulesSized that was released. It never changes.
 const sizedDraft = 3
 
-// paidDraft is the number of the draft (the development revision) of RulesPaid. Raise it with each change of these rules,
-// until they are released.
+// paidDraft is the number of the draft (the development revision) of RulesPaid that was released. It never changes.
 const paidDraft = 3
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by

@@ -12,10 +12,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Rules 9 are released as draft 11, and rules 10 to 13 as draft 3. A released farm stores these bytes and its coordinators have
+// Rules 9 are released as draft 11, and rules 10 to 14 as draft 3. A released farm stores these bytes and its coordinators have
 // signed them, so a program with other bytes cannot open the farm. Never change the expected values: add a version.
 func TestReleasedRulesKeepTheirBytes(t *testing.T) {
-	rules, ten, eleven, twelve, thirteen := Rules(9), Rules(10), Rules(11), Rules(12), Rules(13)
+	rules, ten, eleven, twelve, thirteen, fourteen := Rules(9), Rules(10), Rules(11), Rules(12), Rules(13), Rules(14)
 	for _, c := range []struct {
 		what string
 		got  []byte
@@ -36,6 +36,9 @@ func TestReleasedRulesKeepTheirBytes(t *testing.T) {
 		{"the stored number of rules 13", wire.Encode(&thirteen), "0000000d" + "00000003"},
 		{"the command that switches to rules 13", wire.Encode(&SetRules{Rules: thirteen, Reason: "r", LeaseMillis: 0x2000}), "0000000d" + "00000000" + "0000000172" + "0000000000002000" + "00000003"},
 		{"the statement about rules 13", RulesBytes(ID{1}, thirteen), "fbd8f6da17ea0289fce33bdefd5b5846aee33ce941b5be52dd7f26f6cd16d2a9"},
+		{"the stored number of rules 14", wire.Encode(&fourteen), "0000000e" + "00000003"},
+		{"the command that switches to rules 14", wire.Encode(&SetRules{Rules: fourteen, Reason: "r", LeaseMillis: 0x2000}), "0000000e" + "00000000" + "0000000172" + "0000000000002000" + "00000003"},
+		{"the statement about rules 14", RulesBytes(ID{1}, fourteen), "b81b15a90917ff3675a53b59fa25207ec6660f03eae2886b7f60f40dd461984a"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
 			t.Errorf("%s is %s, want %s", c.what, got, c.want)
@@ -73,6 +76,10 @@ const rules13 = rules12 + `
 	ThirdTranscript MachineSizes EarlierRunsAwaited RemainingAsked SharedDissent SizedCeiling DearBidsInform LimitsNotCached
 	QueueFollowsProfile SecondProfile AccountsTakeTurns DrainedAwaited Architectures JobsShareCache`
 
+// rules14 are the same for version 14.
+const rules14 = rules13 + `
+	FourthTranscript SpotRate Tries Joins GrantsWithBlobs InvitationsListed FlakyWithoutPanel JoinKeepsRecord`
+
 // A rule that is added to a released version, or taken from it, changes how the logs of released farms replay.
 func TestReleasedRulesKeepTheirRules(t *testing.T) {
 	table, err := os.ReadFile("rules.go")
@@ -84,7 +91,7 @@ func TestReleasedRulesKeepTheirRules(t *testing.T) {
 		n, _ := strconv.Atoi(m[2]) // the pattern admits only digits
 		versions[m[1]] = Rules(n)
 	}
-	for rules, released := range map[Rules]string{9: rules9, 10: rules10, 11: rules11, 12: rules12, 13: rules13} {
+	for rules, released := range map[Rules]string{9: rules9, 10: rules10, 11: rules11, 12: rules12, 13: rules13, 14: rules14} {
 		var got []string
 		for _, m := range regexp.MustCompile(`\tRule(\w+) += Rule\((\w+)\)`).FindAllStringSubmatch(string(table), -1) {
 			if rules.Has(Rule(versions[m[2]])) {

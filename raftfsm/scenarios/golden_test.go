@@ -374,3 +374,92 @@ func (c *chaos) ofRules13() build.Command {
 	}
 	return c.ofRules12()
 }
+
+// Rules 14 are released. These hashes come from the state machine of that release, b4727526.
+func TestRules14ReachTheReleasedStates(t *testing.T) {
+	longtest.Slow(t)
+	for _, c := range []struct {
+		lane    build.Lane
+		reaches string // what the farm must have met
+		want    string
+	}{
+		{build.LaneSpot, "joined left tried invitation spot-rate worker-rate", "0acd79061e7c58df7560b00d48c53758560e33e12f280545f94fffce08ca9ee6"},
+		{build.LaneRate, "joined left tried invitation", "2ae3be5b2970cd7fe180cb15df44f4a4f46e1a4a6caefb48a854e9916e540045"},
+		{build.LaneHouse, "joined left tried invitation", "2a6f8eebbc00297df76f58d70b7a637d590b9bfe6932da473e50bd246209d6a9"},
+	} {
+		f := newChaosOf(t, build.RulesPaid, c.lane, c.lane == build.LaneSpot, 18, 1, 9)
+		met := map[string]bool{}
+		for f.applied < 12_000 {
+			f.step()
+			if f.rng.IntN(2) == 0 {
+				f.send(f.ofRules14())
+			}
+			if f.rng.IntN(8) == 0 {
+				f.answerAuctions()
+			}
+			f.noteRules14(met)
+		}
+		for what := range strings.FieldsSeq(c.reaches) {
+			if !met[what] {
+				t.Errorf("%v: the farm never met %q, only %v", c.lane, what, met)
+			}
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != c.want {
+			t.Errorf("%v: the state hash is %x, want %s", c.lane, hash, c.want)
+		}
+	}
+}
+
+// noteRules14 notes which parts of rules 14 show in the farm state.
+func (c *chaos) noteRules14(met map[string]bool) {
+	note := func(what string, shows bool) { met[what] = met[what] || shows }
+	for _, b := range c.state().Live() {
+		note("joined", b.Joined > 0)
+		note("left", len(b.Left) > 0)
+		note("tried", b.Terms.Replaces != ID{})
+		note("spot-rate", b.Prices.SpotRate > 0 && b.Builder() != nil)
+	}
+	for _, w := range c.state().Workers() {
+		note("worker-rate", c.state().StatedRate(w.ID) > 0)
+	}
+	note("invitation", len(c.state().Invitations(0)) > 0)
+}
+
+// ofRules14 returns a random command that rules 14 treat in a new way.
+func (c *chaos) ofRules14() build.Command {
+	i, builds := c.rng.IntN(9), c.state().Builds()
+	switch n := c.rng.IntN(12); {
+	case n == 0:
+		w, k := c.worker(i), c.workers[i]
+		return c.command(k, build.TypeRegister, &build.Register{Key: k, Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class, Slots: w.Slots,
+			Platforms: w.Platforms, Sandbox: build.Sandbox{Profiles: []build.Profile{owners1, owners2}, Release: "v3"}, Rate: escrow.Credits(i%3) * 15_000})
+	case n == 1:
+		return c.command(c.admin, build.TypeSetPool, &build.SetPool{Name: "pool",
+			Prices: build.Prices{Set: true, AuctioneerFee: credit / 100, ValidatorFee: credit / 10, UploadFee: credit / 100, SpotRate: escrow.Credits(2+i) * 10_000}})
+	case n == 2:
+		v := c.workerInvitation(i, func(v *build.JoinInvitation) { v.ExpiresWallMillis = 1 << 50 })
+		return c.command(c.admin, build.TypeReusable, &build.Reusable{Invitation: v, AtOnce: build.SingleUse})
+	case n < 7 && len(builds) > 0:
+		return c.repeatRequest(builds[c.rng.IntN(min(len(builds), 8))])
+	}
+	return c.ofRules13()
+}
+
+// repeatRequest returns a command of the requester of b that joins b, leaves it, or tries it again.
+func (c *chaos) repeatRequest(b *build.Build) build.Command {
+	requester := c.requesters[0]
+	if b.Requester != build.AccountID(requester) {
+		requester = c.requesters[1]
+	}
+	if b.Waiting() > 1 && c.rng.IntN(2) == 0 {
+		return c.command(requester, build.TypeCancel, &build.Cancel{Build: b.ID})
+	}
+	t := b.Terms
+	t.DeadlineMillis = c.state().Now() + 3_600_000
+	if b.Verdict == 0 {
+		t.Cached = true
+	} else {
+		t.Replaces = b.ID
+	}
+	return c.command(requester, build.TypeSubmit, &build.Submit{Terms: t})
+}

@@ -19,7 +19,7 @@ import (
 var release string
 
 // unreleased is the version of a program that was built from a checkout.
-const unreleased = "0.9-dev"
+const unreleased = "0.10-dev"
 
 // builtFrom is the output of gavel version --json.
 type builtFrom struct {

@@ -36,7 +36,7 @@ func TestVersion2LeavesPipelinesAsTyped(t *testing.T) {
 	givesVersion2(t, dir, "", version2Pipelines)
 }
 
-// These digests never change once recipe 3 is released.
+// The digests come from the release b4727526, and never change.
 const version3Pipelines = `inner a44e5f407ff2c88a572929e9881e308908b8b1b651ff3c84d0db1c28d59703f6
 line d49aff2343b5d672891e5ffe1e09f1335b73890ef471b191eb254af2270236ca
 list 13aa8d8439da965065bd2bd21270d903a9c796cbd552192aafa909d76f3dd470

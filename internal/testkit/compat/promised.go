@@ -16,7 +16,7 @@ import (
 )
 
 // Releases are the commits of all releases, the oldest first: 0.1, 0.2 and so on. internal/tools/scripts/machines reads this line.
-var Releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81"}
+var Releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81", "b4727526"}
 
 // Last returns the commit of the newest release.
 func Last() string { return Releases[len(Releases)-1] }
