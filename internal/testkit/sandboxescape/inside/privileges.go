@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -153,14 +152,12 @@ func ambient(*world.World) verdict {
 func status(field string) string { return statusOf("self", field) }
 
 func statusOf(process, field string) string {
-	f, err := os.Open("/proc/" + process + "/status")
+	text, err := os.ReadFile("/proc/" + process + "/status")
 	if err != nil {
 		return ""
 	}
-	defer f.Close()
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		if v, ok := strings.CutPrefix(lines.Text(), field+":"); ok {
+	for line := range strings.Lines(string(text)) {
+		if v, ok := strings.CutPrefix(line, field+":"); ok {
 			return strings.TrimSpace(v)
 		}
 	}
