@@ -15,7 +15,7 @@
 //   - To check a release without a farm, use [gavel/api/client/release.Check].
 //   - To audit a farm, pass [Farm.TransparencyLog] to [gavel/verify/audit.Run].
 //
-// The file example_itest_test.go has programs that submit and wait, check a release, and audit. The package never
+// The tests of docs/examples have programs that submit and wait, check a release, and audit. The package never
 // prints: messages and progress go to the callbacks Say, Detail and Moving of a [Farm].
 //
 // # Files

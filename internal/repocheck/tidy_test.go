@@ -255,7 +255,7 @@ func (t *tree) inspectSkips(s source) {
 	ast.Inspect(s.syntax, func(n ast.Node) bool {
 		if sel, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, sel.Sel.Name) {
 			if of, ok := sel.X.(*ast.Ident); ok && slices.Contains([]string{"t", "b", "f", "tb"}, of.Name) {
-				t.find(t.at(n), "a test that skips proves nothing; put it behind the itest tag")
+				t.find(t.at(n), "a test that skips proves nothing; say what it needs with machineneeds, or call longtest.Slow")
 			}
 		}
 		return true

@@ -35,32 +35,32 @@ self: build ## gavel tests, releases, checks and rebuilds the checked-out commit
 # How long make promise begins new farms.
 FOR ?= 30m
 
-promise: ## simulated farms with liars, before every checker; FOR=1h is longer than the 30 minutes; a part of make long
-	$(GO) test -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestPromise -args -promise-for $(FOR) -promise-steps 1000
+promise: $(INIT) ## simulated farms with liars, before every checker; FOR=1h is longer than the 30 minutes; a part of make long
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestPromise -args -promise-for $(FOR) -promise-steps 1000
 
 # What make sim-load is told: LOAD='-load-for 1m -load-alone 100 -load-profiles /tmp' for a short run of single builds.
 LOAD ?=
 
-sim-load: ## 500 workers, 50 accounts and 250 actions a second for ten simulated minutes, beside a tenth of that
-	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
+sim-load: $(INIT) ## 500 workers, 50 accounts and 250 actions a second for ten simulated minutes, beside a tenth of that
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
 
 sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
 	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/money/payments -v -run TestKillsAndReplays
 
 lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
-	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
+	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/reapi -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
 
 # Workers of make churn: in the simulator, as processes, and at one time.
 SIMULATED ?= 10000
 PROCESSES ?= 600
 AT_ONCE   ?= 50
 
-churn: ## workers come and go while builds run; it measures waits, so it needs a quiet machine
-	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestChurn -args -workers $(SIMULATED) -at-once $(AT_ONCE)
-	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/e2e/elastic -v -run TestChurn -args -quiet -workers $(PROCESSES) -at-once $(AT_ONCE)
+churn: $(INIT) ## workers come and go while builds run; it measures waits, so it needs a quiet machine
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestChurn -args -workers $(SIMULATED) -at-once $(AT_ONCE)
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/operating -v -run TestChurn -args -quiet -workers $(PROCESSES) -at-once $(AT_ONCE)
 
-budget: ## 40 invocations of Bazel, of 50 MB each, pass through a store of 200 MB (needs root and Bazel)
-	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestInvocationsPassThroughASmallStore -args -store-mb 200 -invocations 40
+budget: $(INIT) ## 40 invocations of Bazel, of 50 MB each, pass through a store of 200 MB (needs root and Bazel)
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/reapi -v -run TestInvocationsPassThroughASmallStore -args -store-mb 200 -invocations 40
 
 # How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
 SEARCH ?= 5m
@@ -81,11 +81,11 @@ real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove o
 	@case " $${CLIENTS:-bazel} " in *" bazel "*) GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$(sh $(SCRIPTS)/clients-root)" ;; esac
 
 bazel7: $(INIT) ## the gate, gavel bazel and the farm's compiler with Bazel 7; WHOLE=1 plays a week of 40 steps (needs root); not in CI
-	@root=$$(sh $(SCRIPTS)/clients-root) && $(GO) test -tags itest,gavel_init,sid -count=1 -vet=off -timeout 0 ./internal/e2e/bazel -v -run TestTheClientsCompilerDoesNotMatter -args -client-root "$$root"
+	@root=$$(sh $(SCRIPTS)/clients-root) && $(GO) test $(TAGS) -count=1 -vet=off -timeout 0 ./internal/e2e/reapi -v -run TestTheClientsCompilerDoesNotMatter -args -client-root "$$root"
 	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root"
 
 bzlmod: $(INIT) ## gavel bazel in a workspace with Bzlmod and Debian's rule sets; WHOLE=1 tries each target and kind of action (needs root); not in CI
-	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root" clients TestBzlmod
+	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root" TestBzlmod
 
 real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI
 	@sh $(SCRIPTS)/real-managers
@@ -97,7 +97,7 @@ kubernetes: build ## ELASTIC.md in a real cluster of four nodes (needs root and 
 	@sh $(SCRIPTS)/machines kubernetes
 
 cgroup2: build ## the units, a login session, AppArmor, limits and probes on Debian 13, under QEMU (needs root); a part of make long
-	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/sandboxescape/cmd
+	$(GO) build $(TAGS) -o bin/probe ./internal/testkit/sandboxescape/cmd
 	$(GO) build -o bin/probe-inside ./internal/testkit/sandboxescape/inside
 	@sh $(SCRIPTS)/cgroup2
 
@@ -121,7 +121,7 @@ fuzz: ## every fuzz target, for FUZZTIME each
 ## Benchmarks. BENCH=-h lists the flags of each, such as BENCH='-ways proxy -builds chain -runs 1 -keep'.
 
 bin/bench: build
-	$(GO) build -tags gavel_init -o $@ ./internal/tools/bench
+	$(GO) build $(TAGS) -o $@ ./internal/tools/bench
 
 bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same builds without a farm; BENCH='-rtt 62ms' adds a network, '-ways gavel-bazel' times only gavel bazel (needs bazel and c++)
 	@bin/bench builds $(BENCH)

@@ -4,7 +4,9 @@ package container
 
 import _ "embed"
 
-// embeddedInit is the binary of sandbox/container/init, which `make build` builds first and embeds here.
+// builtInit is the program sandbox/container/init, which the Makefile builds before this package.
 //
 //go:embed embed/init.bin
-var embeddedInit []byte
+var builtInit []byte
+
+func init() { embeddedInit = builtInit }

@@ -17,6 +17,10 @@ import (
 // follows.
 const initPrefix = "init-"
 
+// embeddedInit is PID 1's program, if the tag gavel_init has embedded it. It is nil in a plain go build, and this binary
+// then serves as PID 1 itself.
+var embeddedInit []byte
+
 // InstallInit copies PID 1's program into a directory of the runner, so that an upgrade of
 // gavel cannot change it under running containers, and removes older copies. from is a path
 // on this machine. If it is empty, the embedded program or this binary is used.

@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -19,6 +19,7 @@ import (
 // in turns and prints the ratios. It does not count the removal of the container and the
 // start of the next spare, which happen in the background. The first run has no spare.
 func BenchmarkStart(b *testing.B) {
+	needEngine(b)
 	r := newRunner(b)
 	defer r.Close()
 	s := sandbox.Spec{Root: busybox, Argv: []string{"/bin/true"}, InputDir: b.TempDir(), OutputDir: b.TempDir()}
@@ -58,6 +59,7 @@ func BenchmarkStart(b *testing.B) {
 // BenchmarkStartsInARow measures empty commands without a pause between them. Each has to
 // wait until its spare has started, while the engine still removes the previous container.
 func BenchmarkStartsInARow(b *testing.B) {
+	needEngine(b)
 	r := newRunner(b)
 	defer r.Close()
 	s := sandbox.Spec{Root: busybox, Argv: []string{"/bin/true"}, InputDir: b.TempDir(), OutputDir: b.TempDir()}

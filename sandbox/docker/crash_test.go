@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -93,9 +93,10 @@ func runForEver(args []string) error {
 // A worker may be killed while its spare is created, attached, started, waits, or gets its
 // inputs or order. Nothing of the spare may be left, and no container may go on running.
 func TestKilledWorkerLeavesNoSpare(t *testing.T) {
+	needEngine(t)
 	observer := newRunner(t)
 	closing(t, observer)
-	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
+	c := Config{ScratchDir: t.TempDir(), Owner: "test-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
 	for i := range 6 {
 		worker := exec.Command(os.Args[0], crashLoop, c.ScratchDir, c.Owner, c.Init, busybox, t.TempDir())
 		worker.Stderr = os.Stderr
@@ -157,6 +158,7 @@ func awaitAsleep(t *testing.T, r *Runner, owner string) {
 // A worker that is killed during a build cannot clean up. Its container must still end, and
 // the next worker of the same name must remove the rest.
 func TestKilledWorkerLeavesNothing(t *testing.T) {
+	needEngine(t)
 	for name, root := range map[string]string{"plain image": busybox, "image with volumes": stubborn} {
 		t.Run(name, func(t *testing.T) { killWorker(t, root) })
 	}
@@ -165,7 +167,7 @@ func TestKilledWorkerLeavesNothing(t *testing.T) {
 func killWorker(t *testing.T, root string) {
 	observer := newRunner(t) // with another owner, only to look
 	closing(t, observer)
-	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
+	c := Config{ScratchDir: t.TempDir(), Owner: "test-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
 	worker := exec.Command(os.Args[0], crashWorker, c.ScratchDir, c.Owner, c.Init, root, t.TempDir())
 	worker.Stderr = os.Stderr
 	out, err := worker.StdoutPipe()
@@ -216,6 +218,7 @@ func killWorker(t *testing.T, root string) {
 // The sweep after each run removes what belongs to the same owner but to no run, such as a
 // container whose creation was never answered.
 func TestSweepAfterEachRun(t *testing.T) {
+	needEngine(t)
 	r := newRunner(t)
 	closing(t, r)
 	ctx := context.Background()
@@ -226,7 +229,7 @@ func TestSweepAfterEachRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	other, err := r.engine.ContainerCreate(ctx, client.ContainerCreateOptions{
-		Config: &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: map[string]string{ownerLabel: "itest-other"}},
+		Config: &engine.Config{Image: busybox, Cmd: []string{"true"}, Labels: map[string]string{ownerLabel: "test-other"}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -163,6 +163,7 @@ func (e *privateEngine) copyImage(t *testing.T, id string) {
 // A killed engine leaves its containers running. The command must not go on without
 // supervision, and the run must end long before the engine is back.
 func TestEngineKilledDuringTheCommand(t *testing.T) {
+	needEngine(t)
 	e := startEngine(t)
 	e.copyImage(t, busybox)
 	r := newRunner(t, func(c *Config) { c.Host = e.host })
@@ -193,6 +194,7 @@ func TestEngineKilledDuringTheCommand(t *testing.T) {
 // If the engine is away when a command is to start, as during an upgrade, the run waits for
 // it. The worker does not have to be restarted.
 func TestEngineKilledBeforeTheCommand(t *testing.T) {
+	needEngine(t)
 	e := startEngine(t)
 	e.copyImage(t, busybox)
 	r := newRunner(t, func(c *Config) { c.Host = e.host })

@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -127,6 +127,7 @@ func (p *proxy) lose(n int) {
 }
 
 func TestEngineLostDuringTheCommand(t *testing.T) {
+	needEngine(t)
 	p := newProxy(t)
 	r := newRunner(t, func(c *Config) { c.Host = p.host })
 	closing(t, r)
@@ -149,6 +150,7 @@ func TestEngineLostDuringTheCommand(t *testing.T) {
 }
 
 func TestEngineRestartsBeforeTheCommand(t *testing.T) {
+	needEngine(t)
 	p := newProxy(t)
 	r := newRunner(t, func(c *Config) { c.Host = p.host })
 	closing(t, r)
@@ -164,6 +166,7 @@ func TestEngineRestartsBeforeTheCommand(t *testing.T) {
 }
 
 func TestCancelWhileTheEngineIsAway(t *testing.T) {
+	needEngine(t)
 	p := newProxy(t)
 	r := newRunner(t, func(c *Config) { c.Host = p.host })
 	closing(t, r)

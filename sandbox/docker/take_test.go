@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -78,6 +78,7 @@ func once(t *testing.T, img sandbox.Image) sandbox.Image {
 }
 
 func TestTakeImage(t *testing.T) {
+	needEngine(t)
 	r := newRunner(t)
 	closing(t, r)
 	img := once(t, unique(t, "hello"))
@@ -101,6 +102,7 @@ func TestTakeImage(t *testing.T) {
 
 // If two owners take the same image, it stays until both have removed it.
 func TestTwoOwnersTakeOneImage(t *testing.T) {
+	needEngine(t)
 	a, b := newRunner(t), newRunner(t)
 	closing(t, a)
 	closing(t, b)
@@ -119,6 +121,7 @@ func TestTwoOwnersTakeOneImage(t *testing.T) {
 }
 
 func TestImagesMakeRoom(t *testing.T) {
+	needEngine(t)
 	probe := newRunner(t)
 	closing(t, probe)
 	theirs := take(t, probe, unique(t, "another owner's"))
@@ -163,6 +166,7 @@ func TestImagesMakeRoom(t *testing.T) {
 
 // If a layer does not match its digest, nothing may be left in the engine.
 func TestTakingAnImageWithAWrongLayer(t *testing.T) {
+	needEngine(t)
 	r := newRunner(t)
 	closing(t, r)
 	img := unique(t, "x")
@@ -190,6 +194,7 @@ func TestTakingAnImageWithAWrongLayer(t *testing.T) {
 // If a worker of an earlier release was killed between loading and tagging an image, nobody would
 // remove that image. So the next worker that needs it takes it as its own.
 func TestLoadedImageIsAdopted(t *testing.T) {
+	needEngine(t)
 	before := newRunner(t)
 	closing(t, before)
 	img := unique(t, "orphan")
@@ -210,6 +215,7 @@ func TestLoadedImageIsAdopted(t *testing.T) {
 // Earlier, a build on a person's own machine left its image, hundreds of megabytes, in the
 // engine, under an owner that never came back.
 func TestImagesAreDroppedWhenAskedFor(t *testing.T) {
+	needEngine(t)
 	other := newRunner(t)
 	closing(t, other)
 	r := newRunner(t, func(c *Config) { c.DropImages = true })
@@ -233,6 +239,7 @@ func TestImagesAreDroppedWhenAskedFor(t *testing.T) {
 
 // A worker may list an image that only a rebuild has tagged.
 func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
+	needEngine(t)
 	worker := newRunner(t)
 	closing(t, worker)
 	r := newRunner(t, func(c *Config) { c.DropImages = true })
@@ -262,6 +269,7 @@ func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
 
 // An image that a person has loaded becomes usable when the farm has it too, and outlives the runner's tag.
 func TestTakingAnImageThatWasThereAlready(t *testing.T) {
+	needEngine(t)
 	for name, tagged := range map[string]bool{"with a tag": true, "without a tag": false} {
 		t.Run(name, func(t *testing.T) {
 			person, r, img := newRunner(t), newRunner(t, func(c *Config) { c.DropImages = true }), unique(t, "a person's")

@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package docker
 
@@ -32,6 +32,7 @@ func withVolumes(t *testing.T, img sandbox.Image, dirs ...string) sandbox.Image 
 }
 
 func TestVariedPathBelowAVolume(t *testing.T) {
+	needEngine(t)
 	r := newRunner(t)
 	closing(t, r)
 	root := take(t, r, withVolumes(t, unique(t, "x"), "/build", "/build/other"))
@@ -45,6 +46,7 @@ func TestVariedPathBelowAVolume(t *testing.T) {
 
 // An honest Docker worker was convicted, because the engine made the directory of one volume and changed the time of another.
 func TestConfigOfAnImageInTheEngineHasNoEffect(t *testing.T) {
+	needEngine(t)
 	for name, c := range map[string]struct {
 		listed  bool
 		volumes []string
@@ -89,6 +91,7 @@ func TestConfigOfAnImageInTheEngineHasNoEffect(t *testing.T) {
 
 // A container inherits the exposed ports of its image. The runner must still be able to inspect it, as it does with a spare.
 func TestListedImageThatExposesARangeOfPorts(t *testing.T) {
+	needEngine(t)
 	img, tag := withVolumes(t, unique(t, "ports")), "gavel-test:"+container.NewRunID()
 	img.Config = bytes.Replace(img.Config, []byte(`"Volumes":{}`), []byte(`"ExposedPorts":{"8000-8010/tcp":{}}`), 1)
 	r := newRunner(t, func(c *Config) { c.DropImages, c.Images = true, img.Root() })

@@ -4,7 +4,9 @@ package native
 
 import _ "embed"
 
-// initBinary is the program sandbox/native/init, which is built before this package.
+// builtInit is the program sandbox/native/init, which the Makefile builds before this package.
 //
 //go:embed embed/init.bin
-var initBinary []byte
+var builtInit []byte
+
+func init() { initBinary = builtInit }

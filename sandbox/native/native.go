@@ -86,6 +86,10 @@ var _ sandbox.ImageTaker = (*Runner)(nil)
 // file systems.
 const dirPrefix = "gavel-"
 
+// initBinary is the program of the spawner, if the tag gavel_init has embedded it. It is nil in a plain go build, and
+// the program then starts itself as the spawner.
+var initBinary []byte
+
 // New starts a runner and builds one sandbox to try it. Its errors wrap ErrUnavailable and
 // say what the operator of the machine can do.
 func New(ctx context.Context, c Config) (*Runner, error) {

@@ -1,4 +1,4 @@
-//go:build itest
+//go:build linux
 
 package oci
 
@@ -21,6 +21,7 @@ import (
 // BenchmarkStart compares a Run of an empty command with the runtime's own run of the same
 // image, with namespaces and nothing else. It runs them in turns and prints the ratio.
 func BenchmarkStart(b *testing.B) {
+	needRuntimes(b)
 	img := containertest.Busybox(b)
 	for _, runtime := range runtimes {
 		b.Run(runtime, func(b *testing.B) {

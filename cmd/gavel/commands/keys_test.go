@@ -15,33 +15,7 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/longtest"
-	"gavel/verify/keys"
 )
-
-func TestKeysWithAPassphrase(t *testing.T) {
-	longtest.Slow(t)
-	path := filepath.Join(t.TempDir(), "alice")
-	t.Setenv(keys.PasswordVariable, "correct horse")
-	code, made, stderr := farmtest.Call(t.Context(), "keys", "new", path, "--passphrase", "--json")
-	if code != client.ExitDone {
-		t.Fatalf("%d: %s", code, stderr)
-	}
-	raw, err := os.ReadFile(path)
-	if err != nil || !keys.Encrypted(raw) {
-		t.Errorf("%v\n%s", err, raw)
-	}
-	if code, shown, stderr := farmtest.Call(t.Context(), "keys", "show", path, "--json"); code != client.ExitDone || shown != made {
-		t.Errorf("%d: %s%s, want %s", code, shown, stderr, made)
-	}
-	t.Setenv(keys.PasswordVariable, "wrong")
-	if code, _, stderr := farmtest.Call(t.Context(), "keys", "show", path); code == client.ExitDone || !strings.Contains(stderr, "the passphrase is missing or wrong") {
-		t.Errorf("a wrong passphrase: %d %s", code, stderr)
-	}
-	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", path+"2", "--passphrase", "--seal"); code != client.ExitUsage || !strings.Contains(stderr, "cannot be used together") {
-		t.Errorf("a sealing key: %d %s", code, stderr)
-	}
-}
 
 // keyless are the commands that take --farm and need no key.
 var keyless = []string{

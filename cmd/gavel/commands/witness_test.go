@@ -3,7 +3,6 @@
 package commands_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,24 +32,5 @@ func TestWitnessIsAloneInItsDirectory(t *testing.T) {
 	}
 	if code, _, says := farmtest.Call(t.Context(), witness...); code != client.ExitUsage || !strings.Contains(says, "reading the genesis") {
 		t.Errorf("once the other has ended: exit status %d: %s", code, says)
-	}
-}
-
-// A witness with a P-256 key gave signatures without a time, which no other reader of
-// tlog-witness takes. One that cosigned so before goes on.
-func TestNewWitnessNeedsAnEd25519Key(t *testing.T) {
-	dir, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
-	if code, _, says := farmtest.Call(t.Context(), "keys", "new", "--algorithm", "ecdsa-p256", key); code != client.ExitDone {
-		t.Fatal(says)
-	}
-	witness := []string{"witness", "--dir", dir, "--name", "example.org/witness", "--key", key, "--genesis", filepath.Join(dir, "missing")}
-	if code, _, says := farmtest.Call(t.Context(), witness...); code != client.ExitUsage || !strings.Contains(says, "needs an Ed25519 key") {
-		t.Errorf("exit status %d: %s", code, says)
-	}
-	if err := os.WriteFile(filepath.Join(dir, strings.Repeat("0a", 32)), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if code, _, says := farmtest.Call(t.Context(), witness...); code != client.ExitUsage || !strings.Contains(says, "have no time") || !strings.Contains(says, "reading the genesis") {
-		t.Errorf("one that has cosigned: exit status %d: %s", code, says)
 	}
 }

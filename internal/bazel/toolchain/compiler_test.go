@@ -67,7 +67,7 @@ func TestUnusableAnswersAreRefusedWithTheirReason(t *testing.T) {
 
 // runProbe runs probe.sh on this machine.
 func runProbe(t *testing.T, env ...string) (*Compiler, error) {
-	probe := exec.Command("/bin/sh", slices.Concat([]string{"-c", probeScript, "probe.sh"}, probeArguments())...)
+	probe := exec.Command("sh", slices.Concat([]string{"-c", probeScript, "probe.sh"}, probeArguments())...)
 	probe.Dir = t.TempDir()
 	probe.Env = env
 	if out, err := probe.CombinedOutput(); err != nil {

@@ -1,3 +1,3 @@
 // Package webui tests a coordinator's pages in Chromium. It has no code of its own, and nothing imports
-// it. Its tests have the tag itest, and share one farm and one browser.
+// it. Its tests share one farm and one browser.
 package webui

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/machineneeds"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -18,9 +19,10 @@ import (
 // has none of the directories on which a runner mounts.
 func Busybox(tb testing.TB, more ...sandboxtest.Entry) sandbox.Image {
 	tb.Helper()
+	machineneeds.Programs(tb, "busybox")
 	path, err := exec.LookPath("busybox")
 	if err != nil {
-		tb.Fatalf("%v; apt-get install busybox-static", err)
+		tb.Fatal(err)
 	}
 	program, err := os.ReadFile(path)
 	if err != nil {

@@ -3,6 +3,7 @@ package farmtest
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -35,6 +36,10 @@ func Beside(m *testing.M, tree map[string]string, args ...string) {
 	commands.MaybeInit()
 	if os.Getenv(PlayVariable) != "" {
 		Main(m) // it is gavel, and ends the process
+	}
+	flag.Parse()
+	if flag.Lookup("test.list").Value.String() != "" {
+		os.Exit(m.Run())
 	}
 	code, err := beside(m, tree, args)
 	if err != nil {

@@ -23,9 +23,17 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/account"
 	"gavel/internal/farmdir"
+	"gavel/internal/testkit/longtest"
+	"gavel/internal/testkit/machineneeds"
 )
 
 const Honest = "echo building; mkdir -p out/sub && echo hello > out/hello && printf x > out/sub/y && chmod 755 out/hello\n"
+
+// A trial farm gives each worker StartStake, and each account StartCredits in all.
+const (
+	StartStake   = 5_000_000_000
+	StartCredits = 10_000_000_000
+)
 
 // Farm is a `gavel up` of its own, played by this test binary.
 type Farm struct {
@@ -51,6 +59,25 @@ func New(t *testing.T, args ...string) *Farm {
 // NewWrapped starts a farm through another program, which becomes gavel up.
 func NewWrapped(t *testing.T, wrap []string, args ...string) *Farm {
 	t.Helper()
+	NeedSandbox(t)
+	return found(t, wrap, args)
+}
+
+// NewAnywhere is New for the one farm of a quick make test. Where namespaces are refused, it has the sandbox process.
+func NewAnywhere(t *testing.T, args ...string) *Farm {
+	t.Helper()
+	return found(t, nil, args)
+}
+
+// NeedSandbox begins a test with a farm. Only a test that starts its nodes by itself must call it.
+func NeedSandbox(t *testing.T) {
+	t.Helper()
+	longtest.Slow(t)
+	machineneeds.Namespaces(t)
+}
+
+func found(t *testing.T, wrap, args []string) *Farm {
+	t.Helper()
 	f := &Farm{T: t, Dir: filepath.Join(t.TempDir(), "farm"), args: append([]string{"--listen", "127.0.0.1:0"}, args...), wrap: wrap}
 	f.Start()
 	t.Cleanup(f.end)
@@ -60,6 +87,7 @@ func NewWrapped(t *testing.T, wrap []string, args ...string) *Farm {
 // Existing starts the farm that a directory has.
 func Existing(t *testing.T, dir string) *Farm {
 	t.Helper()
+	NeedSandbox(t)
 	f := &Farm{T: t, Dir: dir}
 	f.Start()
 	t.Cleanup(f.end)

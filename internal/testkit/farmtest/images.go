@@ -7,12 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gavel/internal/testkit/machineneeds"
 )
 
 // Busybox returns the source of an image with this machine's static busybox. Its file /which has
 // the given text.
 func Busybox(t *testing.T, which string) string {
 	t.Helper()
+	machineneeds.Programs(t, "busybox")
 	root := t.TempDir()
 	const script = `mkdir bin && cp "$(command -v busybox)" bin && for a in sh cat ls mkdir touch; do ln -s busybox bin/$a; done && printf %s "$0" >which && chmod -R a+rX .`
 	c := exec.Command("sh", "-c", script, which)

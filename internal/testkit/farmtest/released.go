@@ -22,6 +22,7 @@ func Unpack(t *testing.T, archive string) *Farm {
 // UnpackStopped is Unpack without the start.
 func UnpackStopped(t *testing.T, archive string) *Farm {
 	t.Helper()
+	NeedSandbox(t)
 	dir := t.TempDir()
 	Extract(t, archive, dir)
 	f := &Farm{T: t, Dir: filepath.Join(dir, "farm")}

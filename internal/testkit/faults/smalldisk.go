@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/hostos"
+	"gavel/internal/testkit/machineneeds"
 )
 
 // This file gives tests file systems that are easy to fill. It needs root.
@@ -17,9 +18,10 @@ import (
 // DiskWithInodes returns the root of a file system with plenty of bytes and so many inodes. With 0 it reports no inodes.
 func DiskWithInodes(tb testing.TB, inodes int) string {
 	tb.Helper()
+	machineneeds.Root(tb)
 	dir := tb.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=8g,mode=755,nr_inodes=", inodes)); err != nil {
-		tb.Fatalf("mounting a tmpfs, which needs root: %v", err)
+		tb.Fatalf("mounting a tmpfs: %v", err)
 	}
 	tb.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {

@@ -24,6 +24,9 @@ const (
 // Whole returns whether long tests run completely.
 func Whole() bool { return os.Getenv(wholeVariable) != "" }
 
+// Quick returns whether slow tests are skipped.
+func Quick() bool { return os.Getenv(quickVariable) != "" && !Whole() }
+
 // Seed returns the seed of this run, for tests that use it themselves.
 func Seed(tb testing.TB) uint64 {
 	tb.Helper()
@@ -89,8 +92,26 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 // skip such a test, whatever the seed. It always runs under `go test`, `make test QUICK=` and in CI.
 func Slow(tb testing.TB) {
 	tb.Helper()
-	if os.Getenv(quickVariable) != "" && !Whole() {
+	if Quick() {
 		tb.Skip("this test is slow: make test QUICK= runs it")
+	}
+}
+
+// Integration begins a test that needs root, or programs beyond Go, make and git. Package machineneeds calls it. Such a
+// test counts as slow. The race detector leaves it out, because its program cannot run in an image without a C library.
+func Integration(tb testing.TB) {
+	tb.Helper()
+	Slow(tb)
+	if detector {
+		tb.Skip("this test is not for the race detector: make test QUICK= runs it")
+	}
+}
+
+// OnlyIn begins a test that runs only if a target of the Makefile has prepared the machine for it.
+func OnlyIn(tb testing.TB, target string, prepared bool) {
+	tb.Helper()
+	if !prepared {
+		tb.Skipf("this test is for make %s: that target prepares the machine", target)
 	}
 }
 

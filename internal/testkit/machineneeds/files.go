@@ -11,6 +11,7 @@ import (
 // fuse-overlayfs reserves such names.
 func WhiteoutNames(tb testing.TB) {
 	tb.Helper()
+	dependOnMachine()
 	skipUnless(tb, "the prefix .wh. in file names", os.WriteFile(filepath.Join(tb.TempDir(), ".wh.trial"), nil, 0o600))
 }
 
@@ -23,5 +24,6 @@ func LongPaths(tb testing.TB) {
 		tb.Fatal(err)
 	}
 	defer root.Close()
+	dependOnMachine()
 	skipUnless(tb, "paths longer than 4,096 bytes", root.MkdirAll(strings.Repeat(strings.Repeat("d", 200)+"/", 21), 0o700))
 }

@@ -4,18 +4,26 @@
 package machineneeds
 
 import (
-	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"gavel/internal/testkit/longtest"
 )
 
-const (
-	// allVariable, if set to anything, makes a test fail where it would be skipped.
-	allVariable = "GAVEL_TEST_NEEDS_ALL"
-	// listVariable names a file that gets a line for each skipped test: what it needs, a tab, its program and its name.
-	listVariable = "GAVEL_TEST_SKIPPED"
-)
+// allVariable, if set to anything, makes a test fail where it would be skipped.
+const allVariable = "GAVEL_TEST_NEEDS_ALL"
+
+// Programs begins a test that runs these programs. Each is a name in PATH, or a path.
+func Programs(tb testing.TB, programs ...string) {
+	tb.Helper()
+	longtest.Integration(tb)
+	for _, program := range programs {
+		_, err := exec.LookPath(program)
+		skipUnless(tb, "the program "+filepath.Base(program), err)
+	}
+}
 
 // has reports whether a trial has passed.
 func has(tb testing.TB, need string, refused error) bool {
@@ -26,26 +34,14 @@ func has(tb testing.TB, need string, refused error) bool {
 	return refused == nil
 }
 
+// skipUnless skips the test if a trial has failed. internal/tools/runtests counts the skips by this message.
 func skipUnless(tb testing.TB, need string, refused error) {
 	tb.Helper()
-	if has(tb, need, refused) {
-		return
+	if !has(tb, need, refused) {
+		tb.Skipf("this test needs %s: %v", need, refused)
 	}
-	if list := os.Getenv(listVariable); list != "" {
-		if err := appendLine(list, need+"\t"+filepath.Base(os.Args[0])+" "+tb.Name()); err != nil {
-			tb.Fatalf("counting a skipped test: %v", err)
-		}
-	}
-	tb.Skipf("this test needs %s: %v", need, refused)
 }
 
-// appendLine writes once, so the lines of several processes do not mix.
-func appendLine(name, line string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = fmt.Fprintln(f, line)
-	return err
-}
+// dependOnMachine keeps Go's test cache from answering for this package, because that cache cannot see the kernel. The
+// cache compares the variables that a test has read, and internal/tools/runtests gives each run another PATH.
+func dependOnMachine() { _ = os.Getenv("PATH") }

@@ -2,38 +2,42 @@ package machineneeds
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
-	"strings"
+	"fmt"
 	"testing"
 )
 
-// noted is a test that notes how it was ended, and goes on.
+// noted is a test that notes how it was ended first, and goes on.
 type noted struct {
 	testing.TB
-	ends []string
+	end string
 }
 
-func (n *noted) Skipf(string, ...any)  { n.ends = append(n.ends, "skipped") }
-func (n *noted) Fatalf(string, ...any) { n.ends = append(n.ends, "failed") }
+func (n *noted) note(how, format string, args []any) {
+	if n.end == "" {
+		n.end = how + ": " + fmt.Sprintf(format, args...)
+	}
+}
 
-func TestARefusalIsCountedOrFails(t *testing.T) {
-	list, refused := filepath.Join(t.TempDir(), "skipped"), errors.New("refused")
-	t.Setenv(listVariable, list)
-	end := func(all string, refused error) string {
-		t.Setenv(allVariable, all)
+func (n *noted) Skipf(format string, args ...any)  { n.note("skipped", format, args) }
+func (n *noted) Fatalf(format string, args ...any) { n.note("failed", format, args) }
+
+func TestARefusalSkipsWithItsNeedOrFails(t *testing.T) {
+	refused := errors.New("refused")
+	for _, c := range []struct {
+		all     string
+		refused error
+		want    string
+	}{
+		{"", nil, ""},
+		{"1", nil, ""},
+		{"", refused, "skipped: this test needs wings: refused"},
+		{"1", refused, "failed: this test needs wings, and GAVEL_TEST_NEEDS_ALL is set: refused"},
+	} {
+		t.Setenv(allVariable, c.all)
 		n := &noted{TB: t}
-		skipUnless(n, "wings", refused)
-		return append(n.ends, "ran")[0]
-	}
-	if got := strings.Join([]string{end("", nil), end("1", nil), end("", refused), end("", refused)}, " "); got != "ran ran skipped skipped" {
-		t.Errorf("the tests ended so: %s", got)
-	}
-	line := "wings\t" + filepath.Base(os.Args[0]) + " " + t.Name() + "\n"
-	if got, err := os.ReadFile(list); string(got) != line+line {
-		t.Errorf("the list has %q (%v)", got, err)
-	}
-	if got := end("1", refused); got != "failed" {
-		t.Errorf("in CI the test %s", got)
+		skipUnless(n, "wings", c.refused)
+		if n.end != c.want {
+			t.Errorf("%+v: the test ended with %q", c, n.end)
+		}
 	}
 }

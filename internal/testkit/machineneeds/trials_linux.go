@@ -15,6 +15,7 @@ import (
 // Namespaces begins a test that needs the namespaces of the sandbox native.
 func Namespaces(tb testing.TB) {
 	tb.Helper()
+	dependOnMachine()
 	skipUnless(tb, "user namespaces", namespaces())
 }
 
@@ -22,6 +23,7 @@ func Namespaces(tb testing.TB) {
 // test fails without them too.
 func HasNamespaces(tb testing.TB) bool {
 	tb.Helper()
+	dependOnMachine()
 	return has(tb, "user namespaces", namespaces())
 }
 
@@ -32,6 +34,7 @@ func Landlock(tb testing.TB) {
 	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION); errno != 0 {
 		refused = errno
 	}
+	dependOnMachine()
 	skipUnless(tb, "Landlock", refused)
 }
 
@@ -47,6 +50,7 @@ func FixedAddresses(tb testing.TB) {
 	} else {
 		_, _, _ = unix.RawSyscall(unix.SYS_PERSONALITY, before, 0, 0) // the thread had that one
 	}
+	dependOnMachine()
 	skipUnless(tb, "fixed addresses", refused)
 }
 
@@ -58,6 +62,7 @@ func SysNice(tb testing.TB) {
 	other := make(chan int)
 	go func() { other <- unix.Gettid() }()
 	_, refused := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", <-other))
+	dependOnMachine()
 	skipUnless(tb, "CAP_SYS_NICE", refused)
 }
 

@@ -1,8 +1,8 @@
 // Package publictool finds the public programs that check gavel's evidence by their own
 // rules (cosign, slsa-verifier, Tessera's fsck), and runs them without a network. It also
 // starts an S3 server. It is for tests only.
-// It never builds or downloads a program; sh .ci/tools does that. If a program
-// is missing, the test fails, because a check that is left out shows nothing.
+// It never builds or downloads a program; sh .ci/tools does that. Package machineneeds
+// decides what becomes of a test whose program is missing.
 package publictool
 
 import (
@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gavel/internal/testkit/machineneeds"
 )
 
 // Path returns the path of a program that .ci/tools has built.
@@ -25,9 +27,7 @@ func Path(t *testing.T, name string) string {
 		dir = filepath.Join(home, ".cache", "gavel-tools")
 	}
 	path := filepath.Join(dir, name)
-	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%v; build it with sh .ci/tools", err)
-	}
+	machineneeds.Programs(t, path)
 	return path
 }
 
@@ -35,6 +35,7 @@ func Path(t *testing.T, name string) string {
 // that has only an idle loopback interface.
 func Offline(t *testing.T, dir, program string, args ...string) (output string, err error) {
 	t.Helper()
+	machineneeds.Root(t)
 	c := exec.Command("unshare", append([]string{"-n", program}, args...)...)
 	c.Dir = dir
 	c.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}

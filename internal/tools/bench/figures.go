@@ -46,7 +46,7 @@ func figuresCommand() runner {
 		var raw strings.Builder
 		for _, b := range promised {
 			fmt.Fprintln(os.Stderr, "measuring", b.dir, b.pattern)
-			out, err := output(command(ctx, "go", "test", "-tags", "itest,gavel_init", "-vet=off", "-run", "^$",
+			out, err := output(command(ctx, "go", "test", "-tags", "gavel_init", "-vet=off", "-run", "^$",
 				"-bench", b.pattern, "-benchtime", b.runs, "-count=1", "-timeout", "10m", "./"+b.dir))
 			if err != nil {
 				return err

@@ -1,0 +1,9 @@
+package reapi
+
+import (
+	"testing"
+
+	"gavel/internal/testkit/farmtest"
+)
+
+func TestMain(m *testing.M) { farmtest.Main(m) }
