@@ -67,7 +67,7 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Ask(&status, "cluster", "status")
 			settings, err := newfarm.ReadSettings(farmdir.Dir(f.Dir))
 			switch rules := build.Rules(status.Rules); {
-			case rules == build.RulesSized: // they still take builds, so gavel up leaves the switch to the admin
+			case rules == build.RulesSized, rules == build.RulesPaid && strings.HasSuffix(name, "-market"): // they still take builds, so gavel up leaves the switch to the admin
 				f.Submit(farmtest.Honest).Report(client.ExitDone)
 			case err != nil || settings.Private != (rules == build.NewestRules):
 				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", status.Rules, settings, err)

@@ -108,7 +108,7 @@ type harness struct {
 func (h *harness) skipIfLacking(t testing.TB) {
 	t.Helper()
 	if _, name, _ := strings.Cut(t.Name(), "/"); slices.Contains(h.Lacks, strings.ReplaceAll(name, "_", " ")) {
-		t.Skip("this runner does not promise it")
+		t.Skip("this test is for other sandboxes: this runner does not promise it")
 	}
 }
 
@@ -197,7 +197,7 @@ func (h *harness) tree(t testing.TB, tree map[string]input) string {
 func (h *harness) run(t testing.TB, s sandbox.Spec) outcome {
 	t.Helper()
 	if s.Variation.Varies() && slices.Contains(h.Lacks, "variation") {
-		t.Skip("this runner has no variation")
+		t.Skip("this test is for other sandboxes: this runner has no variation")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
