@@ -16,6 +16,8 @@ const MaxPools = 64
 // market's rules are in build.Market.
 type markets struct {
 	*basis
+	rules *marketRules
+
 	pools   map[string]*build.Pool   // pools made after genesis, by name
 	byPool  map[string]*build.Market // the market of every pool, by the pool's name
 	sales   map[string]*build.Sales  // sales of the pools that have sold something since build.RulesSecured
@@ -25,10 +27,13 @@ type markets struct {
 	names map[ID]string // pool names, by market id
 }
 
-// pool returns the named pool, with its current prices.
+// pool returns the named pool, with its current rules and prices.
 func (ms *markets) pool(name string) (*build.Pool, bool) {
 	p, ok := ms.originalPool(name)
-	return ms.changesOf(name).Prices.In(p), ok
+	if !ok {
+		return nil, false
+	}
+	return ms.changesOf(name).Prices.In(p.Under(ms.rules.stored())), true
 }
 
 // originalPool returns the named pool as it was created by the genesis or the admin, without later changes of its prices.

@@ -40,13 +40,13 @@ func (ms *markets) changesOf(name string) poolChange {
 
 func (ms *markets) codeChanges(c *wire.Coder) { codeByName(c, &ms.changes, MaxPools) }
 
-// PoolOf returns a build's pool, with the prices under which the build was submitted.
+// PoolOf returns a build's pool, with the rules and prices under which the build was submitted.
 func (s *State) PoolOf(b *build.Build) *build.Pool {
 	made, ok := s.markets.originalPool(b.Terms.Pool)
 	if !ok {
 		return nil
 	}
-	return b.Prices.In(made)
+	return b.PoolFrom(made)
 }
 
 // SpotRate returns what a spot pool pays the validators of a new build for a core-second. It is 0 for other pools, and

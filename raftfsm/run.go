@@ -138,7 +138,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 // lease returns the description of an active attempt that its worker receives as an assignment.
 func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	roster, _ := s.RosterOf(b.ID)
-	pool, _ := s.markets.pool(b.Terms.Pool)
+	pool := s.PoolOf(b)
 	l := Lease{
 		Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,

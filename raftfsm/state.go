@@ -50,7 +50,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.membership = newMembership(b)
 	s.oldGroups = oldGroups{basis: b, builds: &s.builds, evidence: &s.evidence}
 	s.groupKeys = groupKeys{basis: b, membership: &s.membership, old: &s.oldGroups, rules: &s.rules, builds: &s.builds, evidence: &s.evidence}
-	s.markets = markets{basis: b, pools: map[string]*build.Pool{}, byPool: map[string]*build.Market{}, sales: map[string]*build.Sales{}, changes: map[string]*poolChange{}}
+	s.markets = markets{basis: b, rules: &s.rules, pools: map[string]*build.Pool{}, byPool: map[string]*build.Market{}, sales: map[string]*build.Sales{}, changes: map[string]*poolChange{}}
 	s.builds = builds{basis: b, withdrawals: &s.withdrawals, byID: map[ID]*build.Build{}}
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}

@@ -218,7 +218,7 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 // answers reports whether the cached build b is good enough for a submission.
 func (s *State) answers(b *build.Build, t *build.Terms, pool *build.Pool) bool {
 	switch {
-	case !b.Answers(t, pool.Lane == build.LaneHouse), b.Stopped(pool):
+	case !b.Answers(t, pool.Lane == build.LaneHouse), b.Stopped(s.PoolOf(b)):
 		return false
 	case s.Rules().Has(build.RuleLimitsNotCached) && endedByLimit(b):
 		return false

@@ -12,10 +12,10 @@ import (
 // machine under load may miss the short bidding time.
 const quietAuctions = 4
 
-// noBids ends an auction without an award. The build returns to the queue if an eligible worker is busy, or if nobody
-// bid and the build has had fewer than quietAuctions auctions. Otherwise the build ends.
+// noBids ends an auction in which no bid was revealed. The build returns to the queue if the answers were late, if an
+// eligible worker is busy, or if nobody bid and the build has had fewer than quietAuctions auctions. Otherwise the build ends.
 func (b *Build) noBids(e *Env, why string) {
-	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.leasedWorkerCanBuild(e) {
+	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.answersWereLate(e) || b.leasedWorkerCanBuild(e) {
 		b.requeue(e)
 		return
 	}
@@ -26,6 +26,17 @@ func (b *Build) noBids(e *Env, why string) {
 		}
 	}
 	b.conclude(e, NoBids, why)
+}
+
+// answersWereLate reports whether an auction without a revealed bid says nothing about the build, because bids were not
+// opened in time or no invited worker has answered. After a pass the auction does count. The other workers have then had
+// the longest time to bid, and one silent worker must not keep a build that nobody wants alive for free.
+func (b *Build) answersWereLate(e *Env) bool {
+	if !b.Rules.Has(RuleLateBidsAwaited) {
+		return false
+	}
+	awaited, _ := b.unanswered(e)
+	return len(b.Bids) > 0 || len(b.Passed) == 0 && awaited > 0
 }
 
 // unawarded ends an auction without a winner. The build returns to the queue if a bidder was skipped only because it is

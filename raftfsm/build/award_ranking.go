@@ -153,6 +153,9 @@ const ceilingTimes = 2
 // only under RuleCeiling. A build that has already waited long gets no ceiling, because it may really cost more than
 // most builds.
 func (b *Build) setCeilingIfCrowded(e *Env) {
+	if e.Pool.PaysByTime() && len(b.Terms.Value.Steps) == 1 { // the validators' rate limits the price, unless speed is paid too
+		return
+	}
 	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return
 	}

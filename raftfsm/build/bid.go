@@ -96,7 +96,7 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 		return Refuse(CodeMalformed, "the bid's price (%s credits) or finish time (%d ms) is out of range", m.Price, m.FinishMillis)
 	}
 	bid.Revealed, bid.Price, bid.Finish, bid.Result, bid.Nonce = true, m.Price, m.FinishMillis, m.Result, m.Nonce
-	e.owe(worker, b.lateFine(e, e.Now-(b.Deadline-e.Params.RevealMillis)))
+	e.owe(worker, b.lateFine(e, worker, e.Now-(b.Deadline-e.Params.RevealMillis)))
 	for i := range b.Bids {
 		if !b.Bids[i].Revealed {
 			return Outcome{Subject: m.Auction}

@@ -32,37 +32,46 @@ func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 
 // forfeitBid fines a bidder that has not revealed its bid. The fine equals that for revealing at the last moment.
 // Before RuleFinesFollowPay it is the build's whole required stake. If the bidder's free stake is below the required
-// stake, the fine becomes a debt.
+// stake, the fine becomes a debt. So does the part of the fine that exceeds the required stake.
 func (b *Build) forfeitBid(e *Env, bid *Bid) {
 	fine := b.Stake
 	if b.Rules.Has(RuleFinesFollowPay) {
-		fine = b.lateFine(e, max(e.Params.RevealMillis, RevealWaitMillis+1))
+		fine = b.lateFine(e, bid.Worker, max(e.Params.RevealMillis, RevealWaitMillis+1))
 	}
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		var ok bool
 		if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber), "bond"); !ok {
 			bid.Skipped = true
 			e.owe(bid.Worker, fine)
+			return
 		}
 	}
-	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: fine, purpose: "forfeit"}})
+	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: min(fine, b.Stake), purpose: "forfeit"}})
+	e.owe(bid.Worker, fine-b.Stake)
 }
 
-// lateFine returns the fine for a bidder that reveals its bid late. The argument is the time since the bidding closed.
+// lateFine returns the fine for a bidder that reveals its bid late. afterMillis is the time since the bidding closed.
 // The first two seconds (RevealWaitMillis) are free. After that, each started worker timeout costs one validator's fee,
 // because the whole auction has waited for this bidder. There is no fine before RuleLateBidFined.
-func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
-	p := e.Params
+//
+// The delay of a short build does as much harm as that of a long one. So a pool that pays by time takes its flat fee
+// here, and only the worker's own limit caps the fine, because the stake of a short build is tiny.
+func (b *Build) lateFine(e *Env, worker ID, afterMillis int64) escrow.Credits {
 	late := afterMillis - RevealWaitMillis
 	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
 		return 0
 	}
-	lease := b.Lease(p)
-	fine, err := p.ValidatorFee.MulDivCeil((late+lease-1)/lease, 1)
-	if err != nil {
-		return b.Stake
+	fee, maximum := e.Params.ValidatorFee, b.Stake
+	if e.Pool.PaysByTime() {
+		fee = e.Farm.In(e.Pool).ValidatorFee
+		maximum = max(b.Stake, min(e.stakeLimit(worker), maxAmount))
 	}
-	return min(b.Stake, fine)
+	lease := b.Lease(e.Params)
+	fine, err := fee.MulDivCeil((late+lease-1)/lease, 1)
+	if err != nil {
+		return maximum
+	}
+	return min(maximum, fine)
 }
 
 // AskBond returns how much of a worker's stake is locked as a bond when the worker sends a price offer (an ask).

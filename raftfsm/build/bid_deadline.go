@@ -113,8 +113,7 @@ func (b *Build) stopBids(e *Env) {
 // A lone bid is paid the requester's maximum, and on a loaded machine the second one is often just late.
 
 const (
-	// graceMillis is the longest time by which a bidding period is extended, while too few workers have sent their bids or
-	// asks.
+	// graceMillis is the time by which a bidding period may be extended, while too few workers have sent their bids or asks.
 	graceMillis = 3_000
 	// graceStepMillis is the step by which a bidding period is extended. After each step the farm checks whether it must
 	// wait longer.
@@ -131,15 +130,15 @@ func (a answers) add(domain string, answered bool) { a[domain] = a[domain] || an
 // time at which the period began.
 //
 // ok is false if the period should end instead. That is so once two independent parties have answered, or all that
-// could, or the period has already been extended by graceMillis.
-func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
+// could, or the period has already been extended by `grace` milliseconds.
+func (a answers) extend(e *Env, opened, grace int64) (deadline int64, ok bool) {
 	answered := 0
 	for _, domain := range wire.SortedKeys(a, strings.Compare) {
 		if a[domain] {
 			answered++
 		}
 	}
-	last := opened + e.Params.BiddingMillis + graceMillis
+	last := opened + e.Params.BiddingMillis + grace
 	return min(last, e.Now+graceStepMillis), answered < min(2, len(a)) && e.Now < last
 }
 
@@ -159,15 +158,29 @@ func (b *Build) hasBid(worker ID) bool {
 	return slices.ContainsFunc(b.Bids, func(bid Bid) bool { return bid.Worker == worker })
 }
 
-// endBidding ends the bidding period. Under RuleBiddingWaits it extends the period instead, if too few independent
-// parties have bid.
+// biddingGraceMillis returns by how much the auction's bidding period may be extended. While nobody has bid, the time
+// doubles with each of the first quietAuctions auctions, so that workers on any line get a bid in at last. A worker that
+// does not want the build passes, and so does not delay the queue.
 //
-// If nobody at all has bid, the period is extended only in the build's first auction, and only if no other build is
-// waiting. Such an auction is repeated anyway. Extending it each time would let builds that nobody wants delay the
-// queue ten times as long.
+// Before RuleLateBidsAwaited, only a build's first auction waits for a first bid, and only if no other build is waiting.
+func (b *Build) biddingGraceMillis(e *Env) int64 {
+	switch {
+	case !b.Rules.Has(RuleBiddingWaits):
+		return 0
+	case len(b.Bids) > 0:
+		return graceMillis
+	case b.Rules.Has(RuleLateBidsAwaited):
+		return graceMillis << min(b.AuctionNumber, quietAuctions-1)
+	case b.AuctionNumber == 0 && len(e.Waiting()) == 0:
+		return graceMillis
+	}
+	return 0
+}
+
+// endBidding ends the bidding period, or extends it if too few independent parties have bid.
 func (b *Build) endBidding(e *Env) {
-	if b.Rules.Has(RuleBiddingWaits) && (len(b.Bids) > 0 || b.AuctionNumber == 0 && len(e.Waiting()) == 0) {
-		if deadline, ok := b.answersByDomain(e).extend(e, b.OpenedAt); ok {
+	if grace := b.biddingGraceMillis(e); grace > 0 {
+		if deadline, ok := b.answersByDomain(e).extend(e, b.OpenedAt, grace); ok {
 			b.Deadline = deadline
 			return
 		}
@@ -202,7 +215,7 @@ func (p *Epoch) extendGathering(e *Env) bool {
 			all.add(w.DomainIn(e.Pool), sealed)
 		}
 	}
-	deadline, ok := all.extend(e, p.OpenedAt)
+	deadline, ok := all.extend(e, p.OpenedAt, graceMillis)
 	if ok {
 		p.Deadline = deadline
 	}

@@ -59,9 +59,11 @@
 //	  verdict_possession.go     a worker shows that it had the files
 //	settle: everybody is paid
 //	  settle.go                 THE RELEASE OF ESCROW
+//	  settle_time.go            what a run earns and owes for its time
+//	  settle_builderrate.go     the builder's rate: the second price, and the validations that it gives up
 //	  settle_rareprices.go      the builder's price in less usual cases
 //	  settle_fees.go            fees and supplements
-//	  settle_spotrate.go        what a spot pool pays validators for their time
+//	  settle_spotrate.go        a spot pool's validators' rate, and its supplement under older rules
 //	  settle_fines.go           slashes and fines
 //	  settle_cancel.go          a build is cancelled, or its coordinators are lost
 //	  settle_ledger.go          transfers and holds in the ledger
@@ -71,7 +73,7 @@
 //	lifecycle.go                the states, the transitions and their deadlines
 //	record.go, record_*.go      a build's record, its parts in the state hash, and its transcript in the log
 //	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, size, health, architecture
-//	pool.go, pool_*.go          a pool, its settings, its prices and its market
+//	pool.go, pool_*.go          a pool, its settings, its prices, its pay by time and its market
 //	lane_*.go                   the ways to sell work without an auction for each build: batch, rate, lease, lottery, resale
 //	command.go, command_*.go    the commands and their encodings
 //	env.go                      the farm state that a transition may use besides its build

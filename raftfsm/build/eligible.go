@@ -42,6 +42,10 @@ type kindField struct {
 // counts each worker's whole stake, which does not change when builds begin and lock a part of it.
 func (e *Env) kindField(b *Build) kindField {
 	k := kindOf(b)
+	if e.Pool.timedAuctions() {
+		k.timed = b.Rules.Has(RuleSpotPaysByTime)
+		k.size = b.Terms.Size
+	}
 	f, known := e.fields[k]
 	if !known {
 		field, out := b.field(e.forBuild(b), e.wholeStake)
@@ -140,6 +144,9 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		if refusal, tooLarge := e.tooLargeAtAnyStake(rules, t, members, m); tooLarge {
 			return f, refusal
 		}
+		if lacking := e.sellersLacking(rules, members, stake); lacking != "" {
+			out.Detail = lacking
+		}
 		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all, t.Platform)
 	}
 	if out.Code == CodeTooFew && small > 0 {
@@ -206,13 +213,13 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 // stakeAdvice says what helps if too few workers have the stake that a build requires.
 func (e *Env) stakeAdvice(rules Rules) string {
 	advice := "lower --max-price or --value-at-risk, or ask for more --validators"
-	if e.Pool.Lane == LaneRate {
+	if e.Pool.PaysByTime() {
 		advice = "declare a smaller size, sample more builds, lower --value-at-risk, or ask for more --validators"
 	}
 	if !rules.Has(RuleMachineSizes) {
 		return advice
 	}
-	if e.Pool.Lane == LaneRate {
+	if e.Pool.PaysByTime() {
 		advice = "give a shorter --expect-time or --timeout, " + advice
 	}
 	return advice + ". Otherwise the sellers need more stake (gavel worker stake)"

@@ -122,10 +122,21 @@ func (e *Env) release(id ID) {
 	}
 }
 
-// forBuild returns an Env with the prices under which b was submitted. A market transition must use it for each build
-// that it prices or settles.
+// forTerms returns the Env for a build with terms t. It differs from e only in a pool that pays by time, where the fees
+// depend on the build's size.
+func (e *Env) forTerms(t *Terms) *Env {
+	if !e.Pool.PaysByTime() {
+		return e
+	}
+	own := *e
+	own.Params, own.fields = e.Params.For(e.Pool, t), nil
+	return &own
+}
+
+// forBuild returns an Env with the pool and the prices under which b was submitted. A market transition must use it for
+// each build that it prices or settles.
 func (e *Env) forBuild(b *Build) *Env {
-	if b.Prices == e.Prices {
+	if b.Prices == e.Prices && !e.Pool.timedAuctions() { // there the fees depend on the build, and an older build has flat ones
 		return e
 	}
 	own := *e

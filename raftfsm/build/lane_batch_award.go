@@ -24,6 +24,9 @@ type kind struct {
 	heldStake, kinds, halfStake, oneClass bool
 	// varied is true if the required stake includes the higher fees of a build that also runs in a varied environment.
 	varied bool
+	// These fields are set only by kindField, in a spot pool whose stake follows from a build's size.
+	timed bool
+	size  Size
 }
 
 func kindOf(b *Build) kind {

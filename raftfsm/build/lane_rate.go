@@ -2,17 +2,15 @@ package build
 
 import (
 	"fmt"
-	"slices"
 
-	"gavel/internal/assurance"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
-// RateRules are the settings of a rate pool, which charges for each build by its running time. Rates are in
-// micro-credits per core-second. Rate pools exist only under RuleRates.
+// RateRules are the settings of a pool that pays each run for its time (see Pool.PaysByTime). Rates are in
+// micro-credits per core-second.
 type RateRules struct {
-	EpochMillis int64 // how long after an epoch standing asks can be replaced
+	EpochMillis int64 // how long after an epoch standing asks can be replaced; only a rate pool has asks
 	// ValidatorRate is the rate at which validators are paid. A worker that asks for a higher rate is not eligible, so no
 	// builder earns more either.
 	ValidatorRate escrow.Credits
@@ -76,54 +74,45 @@ func (r *RateRules) PaidCPUMillis(s Size) int64 {
 	return int64(max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/r.CoreBytes))
 }
 
-// Cost returns the pay for one run at a rate: ⌊rate · cores · (FixedMillis + millis)⌋. On overflow it returns an
-// amount that is larger than anybody can pay.
+// Work returns the core-seconds for which a run of size s and of the given length is paid, in millionths.
+func (r *RateRules) Work(s Size, millis int64) int64 {
+	return r.PaidCPUMillis(s) * (r.FixedMillis + millis)
+}
+
+// Cost returns the pay for one run at a rate: ⌊rate · cores · (FixedMillis + millis)⌋.
 func (r *RateRules) Cost(rate escrow.Credits, s Size, millis int64) escrow.Credits {
-	cost, err := rate.MulDivFloor(r.PaidCPUMillis(s)*(r.FixedMillis+millis), 1_000_000)
+	return PriceOfWork(rate, r.Work(s, millis))
+}
+
+// PriceOfWork returns the pay for so many millionths of a core-second at a rate, rounded down. On overflow it returns an
+// amount that is larger than anybody can pay.
+func PriceOfWork(rate escrow.Credits, work int64) escrow.Credits {
+	cost, err := rate.MulDivFloor(work, 1_000_000)
 	if err != nil {
 		return maxAmount + 1
 	}
 	return min(cost, maxAmount+1)
 }
 
-// Most returns the highest pay for one run with terms t. In a rate pool, a build's maximum price (Terms.Reserve) must
-// be at least this amount.
+// largestFactor undoes PriceOfWork: it returns the largest x with ⌊x · other / 10⁶⌋ ≤ price. So it gives the rate that
+// a price implies for some work, or the work that the price buys at a rate. The result is at most maxAmount.
+func largestFactor(price escrow.Credits, other int64) int64 {
+	above, err := (price + 1).MulDivCeil(1_000_000, other)
+	if err != nil {
+		return int64(maxAmount)
+	}
+	return int64(min(above-1, maxAmount))
+}
+
+// Most returns the pay for one run with terms t that lasts until the pool stops it. A build's maximum price
+// (Terms.Reserve) must be at least this amount in a rate pool. In a spot pool a lower one shortens the runs.
 func (r *RateRules) Most(t *Terms) escrow.Credits {
 	return r.Cost(r.ValidatorRate, t.Size, r.LimitMillis(t))
 }
 
-// LimitMillis returns the time limit of a run with terms t in this pool. In a rate pool it may be shorter than the
-// action's timeout.
-func (p *Pool) LimitMillis(t *Terms) int64 {
-	if p.Lane == LaneRate {
-		return p.Rate.LimitMillis(t)
-	}
-	return t.TimeoutMillis
-}
-
-// LeastBudget returns the smallest budget that the terms may state: the highest possible cost of the build in
-// this pool. In a rate pool, that cost assumes that every run lasts until its time limit.
-func (p *Pool) LeastBudget(farm *Params, t *Terms) escrow.Credits {
-	if p.Lane != LaneRate {
-		return t.MinBudget(farm.In(p))
-	}
-	runs, err := p.Rate.Most(t).MulDivFloor(t.maxValidatorFees()+1, 1)
-	if err != nil {
-		return maxAmount + 1
-	}
-	return min(runs, maxAmount) + t.Reserve
-}
-
-// Stopped reports whether a rate pool ended the build at the pool's own time limit, before the action's timeout. Such a
-// result tells nothing about the action, so it is not reused for later submissions. Stopped is also true if only some
-// runs hit the limit and no result was verified.
-func (b *Build) Stopped(pool *Pool) bool {
-	if b.Verdict == 0 || b.Verdict == Cancelled || b.Contest != nil || pool.LimitMillis(&b.Terms) == b.Terms.TimeoutMillis {
-		return false
-	}
-	late := func(a Attempt) bool { return a.State == AttemptOpened && a.Opening.Summary.Status == StatusTimeout }
-	if agreeing := b.Agreeing(); len(agreeing) > 0 && b.Verdict.Assured() == assurance.Reproduced {
-		return late(b.Attempts[agreeing[0]])
-	}
-	return slices.ContainsFunc(b.Attempts, late)
+// BoughtMillis returns the longest run of size s that a price pays for at the validators' rate. It is at most
+// MaxTimeoutMillis.
+func (r *RateRules) BoughtMillis(price escrow.Credits, s Size) int64 {
+	work := largestFactor(price, int64(r.ValidatorRate))
+	return min(max(0, work/r.PaidCPUMillis(s)-r.FixedMillis), MaxTimeoutMillis)
 }

@@ -61,11 +61,14 @@ func (p *Epoch) Awaits(worker ID) bool {
 
 // declinesFee reports whether a worker demands more than the pool pays its validators.
 func (e *Env) declinesFee(w *Worker) bool {
-	if e.Pool.Lane != LaneRate {
-		return w.MinFee > e.Params.ValidatorFee || e.declinesSpotRate(w)
+	switch {
+	case e.Pool.Lane == LaneRate:
+		rate, _ := e.Market.Rate(w.ID)
+		return rate > e.Pool.Rate.ValidatorRate
+	case e.Pool.PaysByTime():
+		return e.declinesSpotRate(w)
 	}
-	rate, _ := e.Market.Rate(w.ID)
-	return rate > e.Pool.Rate.ValidatorRate
+	return w.MinFee > e.Params.ValidatorFee || e.declinesSpotRate(w)
 }
 
 // gatherRates sets the time at which workers must reveal their sealed price offers (asks), in a pool that pays by time.

@@ -32,17 +32,6 @@ func (b *Build) defaults(domain string) (n int) {
 	return n
 }
 
-// forTerms returns the Env for a build with terms t. It differs from e only in a rate pool, where the fees depend on
-// the build's size.
-func (e *Env) forTerms(t *Terms) *Env {
-	if e.Pool.Lane != LaneRate {
-		return e
-	}
-	own := *e
-	own.Params, own.fields = e.Params.For(e.Pool, t), nil
-	return &own
-}
-
 // Award gives waiting builds to free workers, in queue order, in a pool that pays by time.
 //
 // It leaves some of the workers' free slots unused. The argument `drawing` counts the slots needed by builds whose

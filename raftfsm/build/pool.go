@@ -19,7 +19,7 @@ type Lane uint8
 
 // These are the lanes, the ways in which a pool can give out builds.
 const (
-	LaneSpot    Lane = 1 // sealed bids, second price, one build at a time
+	LaneSpot    Lane = 1 // sealed bids, second price, one build at a time; every run is paid by its time
 	LaneHouse   Lane = 2 // no bids and no prices; the builder is drawn among idle machines (a private pool)
 	LaneBatch   Lane = 3 // standing sealed asks, many builds priced together at an epoch's end
 	LaneLease   Lane = 4 // as spot, and workers can be leased ahead of time in a candle auction
@@ -81,7 +81,8 @@ type Pool struct {
 	Operators []string
 	// Shares names another pool whose workers serve this one too. Empty means none.
 	Shares string
-	// Batch, Lease, Lottery and Rate are the settings for each lane. Only the field for the pool's own lane is set.
+	// Batch, Lease, Lottery and Rate are the settings for each lane. Only the field for the pool's own lane is set, except
+	// that Under gives a spot pool a Rate.
 	Batch   BatchRules
 	Lease   LeaseRules
 	Lottery LotteryRules
@@ -138,7 +139,14 @@ func (p *Pool) Code(c *wire.Coder) {
 	if p.Lane == LaneLease && p.Lease.Deposit {
 		lane |= flagDeposit
 	}
+	if p.timedAuctions() {
+		lane |= flagTimed
+	}
 	c.U8(&lane)
+	timed := lane&^flagSettings == uint8(LaneSpot)|flagTimed
+	if timed {
+		lane &^= flagTimed
+	}
 	if c.Decoding() {
 		if p.Lease.Deposit = lane&^flagSettings == uint8(LaneLease)|flagDeposit; p.Lease.Deposit {
 			lane &^= flagDeposit
@@ -172,6 +180,12 @@ func (p *Pool) Code(c *wire.Coder) {
 		c.I64(&p.Lottery.SlotMillis)
 	case LaneRate:
 		p.Rate.Code(c)
+	}
+	if timed {
+		p.Rate.Code(c)
+		if c.Err() == nil && !p.PaysByTime() {
+			c.Refuse("a spot pool that pays by time has no validators' rate")
+		}
 	}
 	if lane&flagSettings != 0 {
 		p.Settings.Code(c)

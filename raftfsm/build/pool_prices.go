@@ -83,6 +83,9 @@ func (x Prices) In(pool *Pool) *Pool {
 	} else {
 		s.OwnFees, s.AuctioneerFee, s.ValidatorFee, s.UploadFee = true, x.AuctioneerFee, x.ValidatorFee, x.UploadFee
 	}
+	if pool.timedAuctions() {
+		own.Rate.ValidatorRate = cmp.Or(x.SpotRate, DefaultSpotRate)
+	}
 	return &own
 }
 

@@ -80,22 +80,26 @@ func (p *Params) In(pool *Pool) *Params {
 	return &own
 }
 
-// For returns the farm's parameters as they apply to one build in a pool. In a rate pool the auctioneer's fee is 0,
-// because there is no auctioneer. The other fees are then the cost of the build's declared size at the validators'
-// rate.
+// For returns the farm's parameters as they apply to one build in a pool. If the pool pays by time, the validator's fee
+// and the upload fee are the cost of the build's declared size at the validators' rate. A rate pool has no auctioneer,
+// so that fee is 0.
 func (p *Params) For(pool *Pool, t *Terms) *Params {
-	if pool.Lane != LaneRate {
+	if !pool.PaysByTime() {
 		return p.In(pool)
 	}
 	own := *p.In(pool)
-	fee := pool.Rate.Cost(pool.Rate.ValidatorRate, t.Size, t.Size.Millis)
-	own.AuctioneerFee, own.ValidatorFee, own.UploadFee = 0, fee, fee
+	own.ValidatorFee = pool.Rate.Cost(pool.Rate.ValidatorRate, t.Size, t.Size.Millis)
+	own.UploadFee = own.ValidatorFee
+	if pool.Lane == LaneRate {
+		own.AuctioneerFee = 0
+	}
 	return &own
 }
 
-// KnownTo reports whether the given rules support the pool's lane and settings.
+// KnownTo reports whether a pool with this lane and these settings can be created under the given rules. A spot pool
+// is never created with a Rate, because it gets one from Under.
 func (p *Pool) KnownTo(rules Rules) bool {
-	if p.Lease.Deposit && !rules.Has(RuleLeaseDeposits) {
+	if p.timedAuctions() || p.Lease.Deposit && !rules.Has(RuleLeaseDeposits) {
 		return false
 	}
 	return (p.Lane != LaneRate || rules.Has(RuleRates)) && (p.Settings == Settings{} || rules.Has(RulePoolSettings))

@@ -23,7 +23,7 @@ type Claim struct {
 	ActionDigest  ID
 	ActionBytes   uint64
 	Platform      string
-	TimeoutMillis int64
+	TimeoutMillis int64 // in a spot pool that pays by time, the runs' time limit
 	InputBytes    uint64
 	Validators    uint32
 	Stake         escrow.Credits // what each party staked
@@ -34,7 +34,7 @@ type Claim struct {
 	Took          []string // domains that took part in the build, sorted
 	LeftOut       RowPlan  // rows of a shift that the result leaves out, as a challenge's panel must too
 	Kind          string   // of machines, as in Terms
-	Size          Size     // as in Terms, but only in a rate pool, where a challenge's panel is paid and stopped by it
+	Size          Size     // as in Terms, but only in a pool that pays by time, where a challenge's panel is paid and stopped by it
 	Profile       Profile  // as in Build
 	Version       uint8    // of the transcript, which its digest covers; 0 for version 2
 
@@ -120,8 +120,11 @@ func (t *Transcript) Claim() Claim {
 		Platform: b.Terms.Platform, TimeoutMillis: b.Terms.TimeoutMillis, InputBytes: b.Terms.InputBytes, Validators: b.Terms.Validators,
 		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: b.Terms.Kind, Profile: b.Profile,
 	}
-	if t.Pool.Lane == LaneRate {
+	if t.Pool.PaysByTime() {
 		m.Size = b.Terms.Size
+	}
+	if t.Pool.timedAuctions() { // the maximum price may have shortened the runs, and a challenge has none
+		m.TimeoutMillis = t.Pool.LimitMillis(&b.Terms)
 	}
 	if t.version() != oldTranscriptVersion {
 		m.Version = t.version()

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// TranscriptVersion is the newest version of Transcript's encoding. Builds under RuleFourthTranscript have it.
-	TranscriptVersion = 4
+	// TranscriptVersion is the newest version of Transcript's encoding. Builds under RuleFifthTranscript have it.
+	TranscriptVersion = 5
 	// oldTranscriptVersion is the version for builds before RuleThirdTranscript.
 	oldTranscriptVersion = 2
 )
@@ -87,8 +87,10 @@ func (t *Transcript) version() uint8 { return t.Build.Rules.transcriptVersion() 
 // transcriptVersion returns the version of the transcripts of builds under these rules.
 func (r Rules) transcriptVersion() uint8 {
 	switch {
-	case r.Has(RuleFourthTranscript):
+	case r.Has(RuleFifthTranscript):
 		return TranscriptVersion
+	case r.Has(RuleFourthTranscript):
+		return 4
 	case r.Has(RuleThirdTranscript):
 		return 3
 	}

@@ -30,8 +30,9 @@ const (
 	RulesFair         Rules = 12 // nobody chooses validators by what they claim
 	RulesSized        Rules = 13 // the machines of a pool may differ in size
 	RulesPaid         Rules = 14 // validators are paid for their time, and a request is paid once
+	RulesTimed        Rules = 15 // a spot pool pays every run for its time, and winning an auction pays
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesPaid
+	NewestRules = RulesTimed
 )
 
 // assuredDraft is the number of the draft (the development revision) of RulesAssured that was released. It never
@@ -53,6 +54,10 @@ const sizedDraft = 3
 
 // paidDraft is the number of the draft (the development revision) of RulesPaid that was released. It never changes.
 const paidDraft = 3
+
+// timedDraft is the number of the draft (the development revision) of RulesTimed. Raise it whenever these rules change
+// before their release.
+const timedDraft = 1
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -225,6 +230,12 @@ const (
 	RuleInvitationsListed = Rule(RulesPaid) // the farm state also has the unused invitations for one machine
 	RuleFlakyWithoutPanel = Rule(RulesPaid) // the reason of a build without a panel says "flaky" if a recheck differs
 	RuleJoinKeepsRecord   = Rule(RulesPaid) // a gone worker that joins again has time to register before its record expires
+
+	RuleFifthTranscript  = Rule(RulesTimed) // a transcript has version 5
+	RuleSpotPaysByTime   = Rule(RulesTimed) // a spot pool pays every run for its time, and has the fees and fines of a rate pool
+	RuleForgoneSeatsPaid = Rule(RulesTimed) // a builder that is paid by time also gets what it would have earned as a validator
+	RuleLateBidsAwaited  = Rule(RulesTimed) // an auction whose answers are late is repeated, and does not end its build
+	RuleSellersCounted   = Rule(RulesTimed) // the refusal of a market that is too small says how many sellers it lacks
 )
 
 // Has reports whether a version has a rule.
@@ -252,6 +263,8 @@ func (r Rules) Draft() uint32 {
 		return sizedDraft
 	case RulesPaid:
 		return paidDraft
+	case RulesTimed:
+		return timedDraft
 	}
 	return 0
 }

@@ -185,7 +185,7 @@ func (b *Build) lapse(e *Env, a *Attempt) {
 	}
 	switch {
 	case a.Round == RoundRecheck:
-		if e.Pool.Lane == LaneRate {
+		if e.Pool.PaysByTime() {
 			b.forfeitSilence(e, a)
 		}
 		b.advance(e)
@@ -209,12 +209,14 @@ func (b *Build) replaceBuilder(e *Env, a *Attempt) {
 		b.requeue(e)
 		return
 	}
+	penalty := Penalty{Worker: a.Worker, Reference: b.Reference}
 	if b.Rules.Has(RuleFinesFollowPay) { // the successor costs the requester no more, so the penalty holds nothing
 		b.forfeitSilence(e, a)
+	} else {
+		penalty.Hold, a.Hold = a.Hold, noHold
 	}
 	b.Bids[b.Winner].Defaulted = true
-	b.Penalties = append(b.Penalties, Penalty{Worker: a.Worker, Hold: a.Hold, Reference: b.Reference})
-	a.Hold = escrow.TransferID{}
+	b.Penalties = append(b.Penalties, penalty)
 	b.award(e)
 }
 

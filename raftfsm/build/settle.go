@@ -3,7 +3,6 @@ package build
 import (
 	"slices"
 
-	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 )
 
@@ -67,6 +66,7 @@ func (b *Build) settle(e *Env) {
 	}
 	bill := b.assess(e)
 	unpaid := b.payFromSlashes(e, slices.Clone(bill.fees), bill.losses)
+	reduceByRound(unpaid, b.leftover(e)-max(0, bill.price))
 	disputeCost := b.payFees(e, unpaid)
 	b.payPrice(e, bill, disputeCost)
 	b.payExtras(e, bill)
@@ -90,8 +90,8 @@ func (b *Build) assess(e *Env) bill {
 		price = 0
 	}
 	losses, uploadFee := b.losses(e), b.owedUploadFee(e)
-	// The next three calls matter only in rate pools, in lease pools, and for workers whose stake the build does not hold.
-	b.fineLimits(e, losses)  // in a rate pool, a run that claimed a limit is fined if others finished
+	// The next three calls matter only in pools that pay by time, in lease pools, and for workers whose stake the build does not hold.
+	b.fineLimits(e, losses)  // a run that is paid by time and claimed a limit is fined if others finished
 	b.stakeLosers(e, losses) // a loser that sat without held stake gets it held now, so that phase 2 can take it
 	b.fineLeasedLimit(e)     // a leased builder that claimed a limit is fined if others finished
 	return bill{price: price, uploadFee: uploadFee, losses: losses, fees: b.fees(e, losses)}
@@ -144,24 +144,24 @@ func (b *Build) earnsFlakyPay(builder *Attempt, right bool) bool {
 		!b.builderSkippedRow(builder) // and the validators do not all contradict the builder about one action of the build
 }
 
-// earned returns the builder's pay for a correct result: the price, up to the auction's ceiling. If the builder
-// withheld its outputs, so that validators had to be drawn, their fees are subtracted.
+// earned returns the builder's pay for a correct result. If the builder withheld its outputs, so that validators had to be
+// drawn, their fees are subtracted.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
-	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
+	return b.lanePrice(e, a) - b.keptBackCosts(e)
 }
 
-// lanePrice returns the builder's price under the pool's lane, which is the pool's way to sell work. In the usual lane
-// each build has an auction, and the price is the second price (see ../auction/vickrey.go).
+// lanePrice returns the builder's price under the pool's lane, which is the pool's way to sell work. The usual pool pays
+// the builder's time at a rate that follows from the second price (see settle_builderrate.go).
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
-	if price := e.drawnPrice(b.Rules); price > 0 { // a lottery pays a fixed amount
-		return price
+	switch drawn := e.drawnPrice(b.Rules); {
+	case e.Pool.PaysByTime():
+		return b.timedPrice(e.Pool, b.BuilderPay(e.Pool))
+	case drawn > 0: // a lottery pays a fixed amount
+		return drawn
+	case b.Posted: // the pool has set a price or a rate, b.Share, without bids for this build
+		return b.capped(b.metered(e, b.Share))
 	}
-	if b.Posted { // the pool has set a price or a rate, b.Share, without bids for this build
-		return b.metered(e, b.Share)
-	}
-	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
-	must(err)
-	return paid
+	return b.capped(b.auctionPrice(a))
 }
 
 // PaidWorth returns the build's value to the requester, from which the second price subtracts the reference. The
@@ -259,7 +259,7 @@ func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 		b.payBuilder(e, bill.price, bill.uploadFee)
 	}
 	if bill.price == 0 {
-		b.pay(e, due{to: e.Treasury, amount: max(0, b.unearnedPrice(e)-disputeCost), purpose: "price"})
+		b.pay(e, due{to: e.Treasury, amount: max(0, min(b.unearnedPrice(e)-disputeCost, b.leftover(e))), purpose: "price"})
 	}
 }
 
@@ -294,7 +294,7 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 
 // payExtras makes a build's remaining payments from escrow. It is phase 5 of the settlement.
 //
-// Workers get a supplement for long runs and for their locked stake. The treasury gets the price of the build's
+// Workers get a supplement for their locked stake, and in a pool with flat fees for long runs. The treasury gets the price of the build's
 // priority in the queue. It also gets a charge if the requester's Terms.ValueAtRisk has raised a worker's fine (see
 // riskCharge).
 func (b *Build) payExtras(e *Env, bill bill) {

@@ -143,10 +143,10 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	}
 	took := b.workedMillis()
 	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)
-	if e.Pool.Lane == LaneRate { // it pays for time anyway, and nobody's report may enter their own rent
-		took, longer = b.Terms.Size.Millis, 0
-	}
 	spotRate := b.Prices.SpotRateIn(e.Pool, b.Rules)
+	if e.Pool.PaysByTime() { // it pays for time anyway, and nobody's report may enter their own rent
+		took, longer, spotRate = b.Terms.Size.Millis, 0, 0
+	}
 	rent, err := b.Terms.ValueAtRisk.MulDivCeil(took/rentMillis+1, 1_000)
 	must(err) // a day of the greatest value at risk is in range
 	var all []due
@@ -170,12 +170,22 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 		timePay := b.Terms.TimePay(spotRate, b.spotMillis(f.to))
 		add(f.to, f.round, max(longer*f.amount, f.runs*timePay-f.amount)+held)
 	}
-	first := len(all)
-	if disputed := slices.IndexFunc(all, func(d due) bool { return d.round != RoundFirst }); spotRate > 0 && disputed >= 0 {
-		first = disputed // a dispute must not take the pay of the runs that the requester ordered
+	if spotRate > 0 {
+		reduceByRound(all, left)
+	} else {
+		reduceTo(all, left)
 	}
-	reduceTo(all[first:], reduceTo(all[:first], left))
 	return all
+}
+
+// reduceByRound lowers the dues until their sum is at most limit. They must be sorted by round. The dues of a dispute
+// get only what the first round leaves, so that a dispute never takes the pay of the runs that the requester ordered.
+func reduceByRound(dues []due, limit escrow.Credits) {
+	first := slices.IndexFunc(dues, func(d due) bool { return d.round != RoundFirst })
+	if first < 0 {
+		first = len(dues)
+	}
+	reduceTo(dues[first:], reduceTo(dues[:first], limit))
 }
 
 // reduceTo lowers all dues in the same proportion if their sum is above limit. It returns the part of limit that they leave.

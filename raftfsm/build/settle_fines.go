@@ -26,10 +26,10 @@ const (
 	riskTimes = 8
 )
 
-// finesByTime reports whether the build's fines depend on the running time that is paid. That is so in a rate pool
-// under RuleFinesFollowPay.
+// finesByTime reports whether the build's fines depend on the running time that is paid. That is so in a pool that pays by
+// time, under RuleFinesFollowPay.
 func (b *Build) finesByTime(e *Env) bool {
-	return e.Pool.Lane == LaneRate && b.Rules.Has(RuleFinesFollowPay)
+	return e.Pool.PaysByTime() && b.Rules.Has(RuleFinesFollowPay)
 }
 
 // fineParams returns the parameters from which the fines for attempt a are computed. Fines are multiples of the fees in
@@ -74,7 +74,7 @@ func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 		return maximum
 	}
 	r, rate := &e.Pool.Rate, e.Pool.Rate.ValidatorRate
-	if a.Round == RoundFirst && a.Seat == 0 {
+	if a.Round == RoundFirst && a.Seat == 0 && e.Pool.Lane == LaneRate {
 		rate = b.Share
 	}
 	if b.Verdict == Cancelled && b.Builder() != nil {
@@ -266,7 +266,7 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 }
 
 // forfeitSilence fines a worker that did not answer in time. If the fine depends on the paid running time, as it can in
-// a rate pool, forfeitSilence does nothing and settle takes the fine later.
+// a pool that pays by time, forfeitSilence does nothing and settle takes the fine later.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)

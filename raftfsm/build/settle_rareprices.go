@@ -25,6 +25,9 @@ func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 
 // bidPrice returns the builder's own bid, which is its pay for a result that nobody could confirm.
 func (b *Build) bidPrice(e *Env) escrow.Credits {
+	if e.Pool.PaysByTime() {
+		return b.timedPrice(e.Pool, b.ownBid(e.Pool))
+	}
 	return b.metered(e, b.Price) + e.drawnPrice(b.Rules)
 }
 
@@ -33,13 +36,10 @@ func (b *Build) awaitsPrice() bool {
 	return b.Allotted != (ID{}) && b.Posted && !b.Priced && b.Builder() != nil
 }
 
-// metered returns the builder's pay at the given rate. In a rate pool and in a metered batch pool, that is the rate
+// metered returns the builder's pay at the given rate. In a metered batch pool, that is the rate
 // times the core-seconds used, rounded down, and never more than the build's maximum price. In all other pools it is
 // the rate itself.
 func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
-	if e.Pool.Lane == LaneRate {
-		return b.runCost(e.Pool, rate, b.Builder())
-	}
 	if !b.Posted || e.Pool.Lane != LaneBatch || !e.Pool.Batch.Metered {
 		return rate
 	}

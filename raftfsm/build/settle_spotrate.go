@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// A spot pool pays each validator a rate for its time, if that is more than the flat fee (RuleSpotRate).
-// docs/spec/PROTOCOL.md, 9.1, has the reasons.
+// A spot pool has a validators' rate, and leaves out the workers that ask more (RuleSpotRate). Before RuleSpotPaysByTime it
+// pays that rate only to validators, as a supplement to their flat fee.
 
 const (
 	// DefaultSpotRate is what a spot pool pays a validator for a core-second, unless the admin has set another rate.
@@ -19,7 +19,7 @@ const (
 	undeclaredMillis = 60_000
 )
 
-// SpotRateIn returns what a pool with the prices x pays a validator for a core-second beside its flat fee. It is 0
+// SpotRateIn returns what a pool with the prices x pays a validator for a core-second. It is 0
 // unless the pool is a spot pool and the rules have RuleSpotRate.
 func (x Prices) SpotRateIn(pool *Pool, rules Rules) escrow.Credits {
 	if pool.Lane != LaneSpot || !rules.Has(RuleSpotRate) {
@@ -49,19 +49,12 @@ func (t *Terms) TimePay(rate escrow.Credits, millis int64) escrow.Credits {
 	return min(pay, maxSupplement)
 }
 
-// ValidatorRuns returns how many runs the validators make in a build without a dispute.
-func (t *Terms) ValidatorRuns() int64 {
-	if t.Vary != 0 {
-		return 2 * int64(t.Validators)
-	}
-	return int64(t.Validators)
-}
-
-// DefaultBudget returns the budget of a requester who names none. It is at least LeastBudget. In a spot pool it also
-// pays the builder's maximum price together with the validators' longest paid time. spotRate is the result of SpotRateIn.
+// DefaultBudget returns the budget of a requester who names none. It is LeastBudget, except in a spot pool with flat
+// fees. There it also pays the builder's maximum price together with the validators' longest paid time. spotRate is the
+// result of SpotRateIn.
 func (p *Pool) DefaultBudget(farm *Params, t *Terms, spotRate escrow.Credits) escrow.Credits {
 	least := p.LeastBudget(farm, t)
-	if spotRate == 0 {
+	if spotRate == 0 || p.PaysByTime() {
 		return least
 	}
 	validators := escrow.Credits(min(t.ValidatorRuns(), 2*MaxSeats)) * t.TimePay(spotRate, t.TimeoutMillis)

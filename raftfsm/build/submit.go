@@ -23,7 +23,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 			return out
 		}
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build with a value at risk of %s may cost: lower --value-at-risk or add credits", a.Available, need, t.ValueAtRisk)
-	} else if a.Available < need && e.Pool.Lane == LaneRate {
+	} else if a.Available < need && e.Pool.PaysByTime() {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build of this size may cost: declare a smaller size or add credits", a.Available, need)
 	} else if a.Available < need {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, plus fees): lower --max-price or add credits", a.Available, need, t.Reserve)

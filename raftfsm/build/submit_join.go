@@ -29,9 +29,9 @@ func (b *Build) Joinable() bool {
 // must be checked at least as well as t demands, as in Answers.
 func (b *Build) CanServe(t *Terms, pool *Pool) bool {
 	own := &b.Terms
-	// A requester who offers more for a build that finds no builder must not be left waiting for it. A rate pool derives
-	// the maximum price from the declared time.
-	offersEnough := b.Builder() != nil || own.Priority >= t.Priority && (own.Reserve >= t.Reserve || pool.Lane == LaneRate)
+	// A requester who offers more for a build that finds no builder must not be left waiting for it. In a pool that pays
+	// by time, the maximum price follows from the declared time.
+	offersEnough := b.Builder() != nil || own.Priority >= t.Priority && (own.Reserve >= t.Reserve || pool.PaysByTime())
 	mayPass := b.Verdict == 0 || b.Verdict.Assured() == assurance.Reproduced
 	return own.DemandsAllOf(t) && own.LogKey == t.LogKey && offersEnough && mayPass && b.Joined < maxJoined
 }

@@ -1,8 +1,11 @@
 package build
 
 import (
+	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/draw"
 )
 
@@ -121,6 +124,30 @@ func (p *Pool) LeastDomains(validators uint32) int {
 		return 1 + int(validators)
 	}
 	return 1 + int(validators) + leastPanel
+}
+
+// maxLacking is the highest number of further sellers that sellersLacking considers.
+const maxLacking = 64
+
+// sellersLacking says how many sellers a market lacks, if it has too few for a build with any terms. Otherwise it returns
+// "", and other terms may help. A seller counts if one of its workers is among the members, has stake and does not rest.
+func (e *Env) sellersLacking(rules Rules, members []*Worker, stake stakeOf) string {
+	if !rules.Has(RuleSellersCounted) || e.house() {
+		return ""
+	}
+	sellers := e.fieldOf(slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return stake(w) <= RestingLimit })).Domains
+	for needed := sellers; needed <= sellers+maxLacking; needed++ {
+		others, validators := needed-1, min(needed-1-leastPanel, MaxSeats) // the most validators give the best odds
+		if validators < 1 || !auction.AcceptableOdds(auction.Colluders(uint64(e.Params.GammaPPM), others), validators, others, uint64(e.Params.PMaxPPM)) {
+			continue
+		}
+		if needed == sellers {
+			break
+		}
+		return fmt.Sprintf("the market lacks %s: a build needs workers with stake from %d independent %ss, and pool %q has %d",
+			plural.Count(needed-sellers, "seller"), needed, e.Pool.Domain, e.Pool.Name, sellers)
+	}
+	return ""
 }
 
 // RunsLeftPPM returns the expected number of runs that a build without a verdict still needs, in millionths. It uses

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Size is the time and resources that a requester expects a build to need. Bidders in every lane see it. A rate pool
-// derives the build's escrow, stake and time limit from it. The zero Size declares nothing. Sizes exist only under
+// Size is the time and resources that a requester expects a build to need. Bidders in every lane see it. A pool that pays
+// by time derives the build's escrow, stake and time limit from it. The zero Size declares nothing. Sizes exist only under
 // RuleDeclaredSize.
 type Size struct {
 	Millis      int64  // how long the command runs; of a shift, the sum over its rows

@@ -33,8 +33,8 @@ type StandingOrder struct {
 	Pool       string
 	Validators uint32 // at least
 	SamplePPM  uint32 // at least
-	// MaxPrice limits the maximum price of each build. In a batch pool, 0 means the pool's reserve. In a rate pool, 0 means
-	// the price that follows from each build's size.
+	// MaxPrice limits the maximum price of each build. In a batch pool, 0 means the pool's reserve. In a pool that pays by time, 0
+	// means the price that follows from each build's size.
 	MaxPrice  escrow.Credits
 	Budget    escrow.Credits // of one build; 0 stands for Pool.LeastBudget
 	Total     escrow.Credits // of all builds; Held + Spent never exceeds it
@@ -143,10 +143,9 @@ func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 // The argument `pool` is the pool that the order names, and `to` is the pool that t names. They differ if the admin's
 // platform table sends the build to another pool.
 //
-// If the order sets no MaxPrice or no Budget, that limit normally follows from the order's own pool. Rate pools, which
-// charge by time, are an exception. If either pool is a rate pool, the limit for the budget follows from the pool `to`.
-// If the order's own pool is a rate pool, so does the limit for the price, and there is none unless `to` is a rate pool
-// too.
+// If the order sets no MaxPrice or no Budget, that limit normally follows from the order's own pool. Pools that pay by
+// time are an exception. If either pool does, the limit for the budget follows from the pool `to`. If the order's own pool
+// does, so does the limit for the price, and there is none unless `to` pays by time too.
 // spotRate is what the pool `to` pays validators for a core-second (see Prices.SpotRateIn).
 func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms, spotRate escrow.Credits) error {
 	switch {
@@ -166,15 +165,15 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 		if maximum := pool.Batch.Most(t.TimeoutMillis); t.Reserve > maximum {
 			return fmt.Errorf("the standing order allows at most the pool's highest price of %s credits, not %s", maximum, t.Reserve)
 		}
-	case o.MaxPrice == 0 && pool.Lane == LaneRate:
-		if to.Lane == LaneRate && t.Reserve > to.Rate.Most(t) {
+	case o.MaxPrice == 0 && pool.PaysByTime():
+		if to.PaysByTime() && t.Reserve > to.Rate.Most(t) {
 			return fmt.Errorf("the standing order allows at most the highest price for this size, %s credits, not %s", to.Rate.Most(t), t.Reserve)
 		}
 	case t.Reserve > o.MaxPrice:
 		return fmt.Errorf("the standing order allows a maximum price of %s credits, not %s", o.MaxPrice, t.Reserve)
 	}
 	budget := o.Budget
-	if budget == 0 && (pool.Lane == LaneRate || to.Lane == LaneRate) {
+	if budget == 0 && (pool.PaysByTime() || to.PaysByTime()) {
 		budget = to.LeastBudget(p, t)
 	} else if budget == 0 {
 		budget = pool.LeastBudget(p, t)

@@ -49,8 +49,8 @@ type Terms struct {
 	// Kind, unless empty, is the machine kind that the builder, the validators and all panel members must have. It is
 	// allowed under RulePlatforms. Under RuleArchitectures it may be or begin with an architecture (see SplitKind).
 	Kind string
-	// Size is the time and resources that the requester expects the build to need. A rate pool requires it. It is allowed
-	// under RuleDeclaredSize.
+	// Size is the time and resources that the requester expects the build to need. A pool that pays by time requires it. It is
+	// allowed under RuleDeclaredSize.
 	Size Size
 	// Warm lists cache directories that the builder and the validators may keep from the requester's earlier builds. The
 	// paths are sorted, and relative to the command's home directory. They are not part of the action. They are allowed
@@ -59,7 +59,7 @@ type Terms struct {
 	// Once confirms that the requester wants no rebuild (a SamplePPM of 0) although the action is not a test. It is allowed
 	// only in private pools, under RuleBuildsOnce.
 	Once bool
-	// Replaces, unless zero, is an earlier try of the same request, such as a build that a rate pool has stopped. It is
+	// Replaces, unless zero, is an earlier try of the same request, such as a build that its pool has stopped. It is
 	// allowed under RuleTries.
 	Replaces ID
 }
@@ -211,6 +211,8 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	case t.Budget >= need:
 	case pool.Lane == LaneRate:
 		return fmt.Errorf("the budget of %s credits is below %s, the most that the builder, the validators and a dispute can cost in pool %q", t.Budget, need, pool.Name)
+	case pool.PaysByTime():
+		return fmt.Errorf("the budget of %s credits is below %s, the most that the builder, the validators and the auction can cost in pool %q", t.Budget, need, pool.Name)
 	default:
 		p = p.In(pool)
 		return fmt.Errorf("the budget of %s credits is below the required %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
@@ -231,19 +233,13 @@ func expectedInOrder(list []Expected) bool {
 // checkPrices checks the maximum price and the value function against the rules of the
 // pool's lane.
 func (p *Pool) checkPrices(t *Terms) error {
+	if p.PaysByTime() {
+		return p.checkTimedTerms(t)
+	}
 	switch p.Lane {
 	case LaneLottery:
 		if t.Reserve != 0 {
 			return fmt.Errorf("pool %q allocates its slots by lottery ticket: omit the maximum price", p.Name)
-		}
-	case LaneRate:
-		switch {
-		case !t.Size.Declared():
-			return fmt.Errorf("pool %q pays by time: the build terms must declare the build's size", p.Name)
-		case len(t.Value.Steps) != 1:
-			return fmt.Errorf("pool %q pays by time: the value function must have one step", p.Name)
-		case t.Reserve < p.Rate.Most(t):
-			return fmt.Errorf("the maximum price of %s credits is below %s, the most that a build of this size may cost in pool %q", t.Reserve, p.Rate.Most(t), p.Name)
 		}
 	case LaneBatch:
 		if len(t.Value.Steps) != 1 {
@@ -274,6 +270,14 @@ func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
 // build with a varied environment, validators and panel run twice, so it needs 7k+3 validator's fees.
 func (t *Terms) MinBudget(p *Params) escrow.Credits {
 	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.maxValidatorFees())*p.ValidatorFee + p.UploadFee
+}
+
+// ValidatorRuns returns how many runs the validators make in a build without a dispute.
+func (t *Terms) ValidatorRuns() int64 {
+	if t.Vary != 0 {
+		return 2 * int64(t.Validators)
+	}
+	return int64(t.Validators)
 }
 
 // maxValidatorFees returns how many times a build may have to pay the validator's fee. With k validators that is 4k+2:

@@ -98,7 +98,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
 		small := e.Rules.Has(RuleRoom) && !e.house() && e.Sandbox(w.ID).Room.TooSmall(m.Platform, m.InputBytes)
-		small = small || e.Rules.Has(RuleMachineSizes) && !e.Sandbox(w.ID).Room.Holds(m.Size.Need()) // only a rate pool's claim has a size
+		small = small || e.Rules.Has(RuleMachineSizes) && !e.Sandbox(w.ID).Room.Holds(m.Size.Need()) // only the claim of a pool that pays by time has a size
 		if e.takesWork(w) && !small && e.runs(w, m.Platform) && e.supportsProfile(w, profile, m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.stakeLimit(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
@@ -142,7 +142,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %[2]ss of pool %[3]q, but there are %[1]d: those that took part in the build, and the challenger's own, do not count", f.Domains, e.Pool.Domain, e.Pool.Name)
 	}
 	bond, fees := ChallengeCost(e, seats)
-	if e.Pool.Lane == LaneRate { // escrow covers runs that last until they are stopped
+	if e.Pool.PaysByTime() && claim.Size.Declared() { // escrow covers runs that last until they are stopped
 		fees = escrow.Credits(seats) * e.mostFee(&Terms{TimeoutMillis: claim.TimeoutMillis, Size: claim.Size})
 	}
 	a, ok := e.Ledger.Account(challenger)

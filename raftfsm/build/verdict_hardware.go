@@ -160,15 +160,20 @@ func (b *Build) deliverByKind(e *Env, judged ID, confirmed []oddResult) {
 // hardware, and checks whether a differing result is right for that hardware.
 //
 // The fee is normally that of any panel member. It is lower if the build's budget would not cover it, after the
-// builder's price and all other possible fees are set aside.
+// builder's price and all other possible fees are set aside. The budget of a spot pool that pays by time sets nothing
+// aside for a dispute, so all runs of a dispute share what is left there (see reduceByRound).
 func (b *Build) kindFee(e *Env) escrow.Credits {
 	seats := escrow.Credits(b.kindSeats())
 	if seats == 0 {
 		return 0
 	}
+	full := b.seatRuns(RoundPanel, 1) * e.mostFee(&b.Terms)
+	if e.Pool.timedAuctions() {
+		return full
+	}
 	price := max(0, b.earned(e, b.Builder()), b.bidPrice(e))
 	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.maxValidatorFees())*e.mostFee(&b.Terms)
-	return min(b.seatRuns(RoundPanel, 1)*e.mostFee(&b.Terms), max(0, spare)/seats)
+	return min(full, max(0, spare)/seats)
 }
 
 // kindCosts returns a surcharge on the fine for a's wrong result, if the admin has assigned a kind of hardware to a's

@@ -19,7 +19,7 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 			return false
 		case !a.limited():
 			ended = a
-		case a.Seat != 0 && e.Pool.Lane == LaneRate:
+		case a.Seat != 0 && e.Pool.PaysByTime():
 			return false // true limits are common there, and passing them over would seat a forger's accomplices
 		case a.Seat != 0:
 			seats = append(seats, a.Seat)

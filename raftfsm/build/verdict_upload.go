@@ -191,8 +191,8 @@ func (b *Build) keptBackCosts(e *Env) escrow.Credits {
 	return b.validatorsFees(e)
 }
 
-// validatorsFees returns the total fees of the first round's validators. In a rate pool they are computed from the
-// builder's paid time.
+// validatorsFees returns the total fees of the first round's validators. In a pool that pays by time they are computed
+// from the builder's paid time.
 func (b *Build) validatorsFees(e *Env) escrow.Credits {
 	return escrow.Credits(b.Terms.Validators) * b.seatRuns(RoundFirst, 1) * b.fee(e, b.Builder())
 }

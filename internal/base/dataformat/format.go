@@ -19,7 +19,7 @@ import (
 
 const (
 	// Current is the format that this release writes, raftfsm.DataFormat. It reads every older one.
-	Current = 15
+	Current = 16
 	// Name is the name of the file that contains the format mark. A directory without this file has format 9 or older.
 	Name = "data-format"
 	// tempPrefix begins the name of a mark that is still being written.

@@ -1,14 +1,13 @@
 package build
 
 import (
-	"cmp"
 	"slices"
 
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
 )
 
-// This file says what runs earn and owe in a rate pool, under RuleRates.
+// This file says what runs earn and owe in a pool that pays by time. settle_builderrate.go has the builder's rate.
 
 // clockSlackMillis is by how much a worker's reported running time may exceed the farm time that has passed. The slack
 // is needed because farm time advances in ticks, and stands still while a leader is elected.
@@ -48,21 +47,21 @@ func (b *Build) runCost(p *Pool, rate escrow.Credits, a *Attempt) escrow.Credits
 	return p.Rate.Cost(rate, b.Terms.Size, b.PaidMillis(p, a))
 }
 
-// fee returns the pay for one run of a validator or panel member. That is the validator's fee, or in a rate pool the
-// validators' rate for the run's time.
+// fee returns the pay for one run of a validator or panel member. That is the validator's fee, or in a pool that pays by
+// time the validators' rate for the run's time.
 func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
-	if e.Pool.Lane != LaneRate {
+	if !e.Pool.PaysByTime() {
 		return e.Params.ValidatorFee
 	}
 	return b.runCost(e.Pool, e.Pool.Rate.ValidatorRate, a)
 }
 
-// maxFee returns the highest possible pay for one run of a validator or panel member.
+// mostFee returns the highest possible pay for one run of a validator or panel member.
 func (e *Env) mostFee(t *Terms) escrow.Credits {
-	if e.Pool.Lane != LaneRate {
+	if !e.Pool.PaysByTime() {
 		return e.Params.ValidatorFee
 	}
-	return e.Pool.Rate.Most(t)
+	return e.Pool.highestRunPay(t)
 }
 
 // fineLimits fines workers that reported hitting a time or memory limit, although another run of the build finished. It
@@ -72,7 +71,7 @@ func (e *Env) mostFee(t *Terms) escrow.Credits {
 // If the other runs needed more than half of the time limit, the worker may just have a slower machine. It then loses
 // only its pay. This exception does not cover the builder of a build that is validated only by random sample.
 func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
-	if _, ends := b.judgedWithinLimits(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.isLimitResult(b.Delivered)) {
+	if _, ends := b.judgedWithinLimits(); !e.Pool.PaysByTime() || !ends && (!b.Delivers || b.isLimitResult(b.Delivered)) {
 		return
 	}
 	for i := range b.Attempts {
@@ -99,7 +98,7 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 // The worker is not fined for that first result. If the recheck were paid, making up a result would earn the worker a
 // paid run.
 func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
-	if e.Pool.Lane != LaneRate || a.Round != RoundRecheck || !b.endedFirst(a.Worker) {
+	if !e.Pool.PaysByTime() || a.Round != RoundRecheck || !b.endedFirst(a.Worker) {
 		return false
 	}
 	judged, ok := b.judged()
@@ -111,37 +110,3 @@ func (b *Build) endedFirst(worker ID) bool {
 	return slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Worker == worker && !a.limited() })
 }
 
-// Estimate is the expected cost of a build in a rate pool at the current rates.
-type Estimate struct {
-	Rate       escrow.Credits // that the builder would be paid if all workers were free
-	Builder    escrow.Credits // for the declared time
-	Validators escrow.Credits // all together, for the declared time; of a sampled build the mean
-	Most       escrow.Credits // the least budget: every run lasts until it is stopped, and results are disputed
-}
-
-// Estimate returns the expected cost of a build with terms t in a rate pool, if the build takes its declared time.
-// present reports whether a worker takes work; nil means that all workers do.
-func (m *Market) Estimate(p *Pool, t *Terms, present func(worker ID) bool) Estimate {
-	r := &p.Rate
-	asks := slices.DeleteFunc(slices.Clone(m.Rates()), func(a Ask) bool { return a.Price > r.ValidatorRate || present != nil && !present(a.Worker) })
-	slices.SortStableFunc(asks, func(a, b Ask) int { return cmp.Compare(a.Price, b.Price) })
-	x := Estimate{Rate: r.ValidatorRate}
-	var operators []ID
-	for _, a := range asks {
-		if len(operators) <= int(max(1, p.Settings.Chance)) && !slices.Contains(operators, a.Operator) {
-			if operators = append(operators, a.Operator); len(operators) > 1 {
-				x.Rate = a.Price
-			}
-		}
-	}
-	x.Builder = r.Cost(x.Rate, t.Size, t.Size.Millis)
-	seats := int64(t.Validators) * int64((&Build{Terms: *t}).seatRuns(RoundFirst, 1))
-	var err error
-	if x.Validators, err = r.Cost(r.ValidatorRate, t.Size, t.Size.Millis).MulDivFloor(seats*int64(t.SamplePPM), draw.PPM); err != nil {
-		x.Validators = maxAmount + 1
-	}
-	least := *t
-	least.Reserve = r.Most(t)
-	x.Most = p.LeastBudget(nil, &least)
-	return x
-}
