@@ -64,8 +64,12 @@ func (s *State) registerOrChangeOffer(id ID, m *build.Register) build.Outcome {
 	return command()
 }
 
-// stake deposits or withdraws stake.
+// stake applies an account's command to deposit or withdraw stake. A lease that a withdrawal has ended stays ended if
+// the withdrawal is taken back.
 func (s *State) stake(request, account ID, amount escrow.Credits) build.Outcome {
+	if amount > 0 && amount.Valid() && s.Rules().Has(build.RuleUnstakeTakenBack) && s.participants.unbondingStake(account) > 0 {
+		return s.participants.restake(request, account, amount)
+	}
 	command := func() build.Outcome { return s.participants.stake(request, account, amount) }
 	if w, ok := s.participants.worker(account); ok {
 		return s.changeOffer(w, command)

@@ -71,6 +71,49 @@ func (ps *participants) stake(request, account ID, amount escrow.Credits) build.
 	return build.Outcome{Subject: account}
 }
 
+// restake raises an account's stake by amount. It takes back pending withdrawals first, and only the rest comes from
+// available credits. If those do not suffice, nothing changes.
+//
+// Only the account's own command comes here. The stake of a registration or a sponsor's loan must be new credits.
+func (ps *participants) restake(request, account ID, amount escrow.Credits) build.Outcome {
+	back := min(amount, ps.unbondingOf[account])
+	if a, _ := ps.ledger.Account(account); a.Available < amount-back {
+		return build.Refuse(build.CodeFunds, "the stake of %s credits is not available: %s are being withdrawn and can be taken back, and the balance is %s", amount, back, a.Available)
+	}
+	if amount > back {
+		if out := ps.stake(request, account, amount-back); out.Code != build.Done {
+			return out
+		}
+	}
+	ps.takeBack(account, back)
+	return build.Outcome{Subject: account}
+}
+
+// takeBack turns amount of an account's pending withdrawals into free stake again, newest first. The rest of a
+// withdrawal keeps its time. amount must not exceed the sum of the withdrawals.
+func (ps *participants) takeBack(account ID, amount escrow.Credits) {
+	if ps.unbondingOf[account] -= amount; ps.unbondingOf[account] == 0 {
+		delete(ps.unbondingOf, account)
+	}
+	for i := len(ps.unbonds) - 1; amount > 0; i-- {
+		u := &ps.unbonds[i]
+		if u.Account != account {
+			continue
+		}
+		must(ps.ledger.Void(u.Hold))
+		must(ps.ledger.Retire(u.Hold))
+		if u.Amount > amount {
+			u.Hold = ps.nextTransferID("unbond", account, account)
+			u.Amount -= amount
+			must(ps.ledger.Hold(u.Hold, account, escrow.FromStake, u.Amount))
+			break
+		}
+		amount -= u.Amount
+		ps.unbonds = slices.Delete(ps.unbonds, i, i+1)
+	}
+	ps.touch(kindUnbonding, ID{})
+}
+
 // nextUnbonding returns the farm time at which the next stake withdrawal completes.
 func (ps *participants) nextUnbonding() (at int64, ok bool) {
 	if len(ps.unbonds) == 0 {

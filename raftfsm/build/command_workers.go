@@ -89,8 +89,8 @@ func (m *Limit) Code(c *wire.Coder) { c.I64((*int64)(&m.Most)) }
 // none. The rules treat it like any other limit. Unlike a drain, it cannot be confused with the owner's own choice.
 const RestingLimit escrow.Credits = 1
 
-// Stake moves credits from available to stake. A negative amount moves them back after
-// the unbonding time.
+// Stake moves credits from available to stake. A negative amount moves them back after the unbonding time. Under
+// RuleUnstakeTakenBack a positive amount first takes back the account's pending withdrawals, newest first.
 type Stake struct{ Amount escrow.Credits }
 
 // Code encodes or decodes the value in its canonical form.

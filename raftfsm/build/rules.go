@@ -236,6 +236,7 @@ const (
 	RuleForgoneSeatsPaid = Rule(RulesTimed) // a builder that is paid by time also gets what it would have earned as a validator
 	RuleLateBidsAwaited  = Rule(RulesTimed) // an auction whose answers are late is repeated, and does not end its build
 	RuleSellersCounted   = Rule(RulesTimed) // the refusal of a market that is too small says how many sellers it lacks
+	RuleUnstakeTakenBack = Rule(RulesTimed) // new stake first takes back the account's withdrawals that are not paid out yet
 )
 
 // Has reports whether a version has a rule.
