@@ -110,7 +110,7 @@ func (b *Build) stopBids(e *Env) {
 }
 
 // Under RuleBiddingWaits bids and asks are taken a little longer while fewer than two domains have answered.
-// A lone bid is paid the requester's maximum, and on a loaded machine the second one is often just late.
+// A lone bid is paid the highest price that is allowed, and on a loaded machine the second one is often just late.
 
 const (
 	// graceMillis is the time by which a bidding period may be extended, while too few workers have sent their bids or asks.

@@ -3,6 +3,7 @@ package build_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -10,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// exampleFarm takes one build through the real transitions, for the worked examples of verdict.go and settle.go. It has a
-// spot pool with the default parameters and the newest rules. It stands in for package raftfsm, which checks the signatures.
+// exampleFarm takes one build through the real transitions, for the worked examples of verdict.go and settle.go. It has the
+// default pool of a new market. It stands in for package raftfsm, which checks the signatures.
 type exampleFarm struct {
 	env     *build.Env
 	build   *build.Build
@@ -21,12 +22,15 @@ type exampleFarm struct {
 
 var requester, auctioneer, treasury = build.ID{101}, build.ID{102}, build.ID{103}
 
-// exampleBuild runs a build that is worth 10 credits until it is settled. ann bids 3 credits and bob bids 5, so ann builds.
+// The example's build declares 10 seconds, and takes 12.
+const declaredMillis, runMillis = 10_000, 12_000
+
+// exampleBuild runs a build until it is settled. ann bids 0.005 credits a second and bob bids 0.01, so ann builds.
 // Two validators are drawn. Each run of ann writes annsOutput, and each run of another worker writes "hello".
 func exampleBuild(annsOutput string) *exampleFarm {
 	f := newExampleFarm("ann", "bob", "cid", "dee", "eve", "fay")
 	f.submit()
-	f.auction(3*escrow.One, 5*escrow.One)
+	f.auction(5_000, 10_000)
 	for range 4 { // the builder, the validators, the recheck and the panel; a round without assignments does nothing
 		f.runRound(annsOutput)
 		f.advance()
@@ -38,11 +42,13 @@ func exampleBuild(annsOutput string) *exampleFarm {
 
 func newExampleFarm(workers ...string) *exampleFarm {
 	params := build.DefaultParams()
+	params.AuctioneerFee = 10_000
+	pool := &build.Pool{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator}
 	f := &exampleFarm{names: map[build.ID]string{}}
 	find := func(id build.ID) *build.Worker { return f.workers[id[0]-1] }
 	f.env = &build.Env{
 		Rules: build.NewestRules, Now: 1, Params: &params, Farm: &params, Ledger: escrow.New(build.ID{}), Treasury: treasury,
-		Pool:         &build.Pool{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator},
+		Pool:         pool.Under(build.NewestRules),
 		Market:       build.NewMarket(build.ID{}, "spot"),
 		Coordinators: []build.Coordinator{{ID: auctioneer, Operator: "farm"}},
 		Worker:       find,
@@ -71,21 +77,29 @@ func (f *exampleFarm) open(id build.ID, role escrow.Role, name string) {
 }
 
 func (f *exampleFarm) submit() {
-	const reserve = 10 * escrow.One
 	terms := &build.Terms{
 		Pool: "spot", Platform: build.PlatformHost, TimeoutMillis: 60_000, DeadlineMillis: 60_000, Validators: 2, SamplePPM: 1_000_000,
-		Reserve: reserve, Value: auction.Constant(reserve), Budget: 25 * escrow.One,
+		Size: build.Size{Millis: declaredMillis, CPUMillis: 1000},
 	}
+	pool := f.env.Pool
+	terms.Reserve = pool.Rate.Most(terms)
+	terms.Value = auction.Constant(terms.Reserve)
+	terms.Budget = pool.LeastBudget(f.env.Farm, terms)
 	done(build.Acceptable(f.env, requester, "", terms))
+	f.env.Params = f.env.Farm.For(pool, terms)
 	f.build = build.Take(f.env, requester, "", [16]byte{}, terms, 1)
 	f.names[build.EscrowID(f.build.ID)] = "escrow"
 	f.build.Dispatch(nil)
 	f.advance()
 }
 
-// auction lets the first workers bid these prices, and all others pass.
-func (f *exampleFarm) auction(prices ...escrow.Credits) {
+// auction lets the first workers bid at these rates, and all others pass. A bid is the price of the declared size.
+func (f *exampleFarm) auction(rates ...escrow.Credits) {
 	b, e, id := f.build, f.env, f.build.Auction()
+	var prices []escrow.Credits
+	for _, rate := range rates {
+		prices = append(prices, e.Pool.Rate.Cost(rate, b.Terms.Size, declaredMillis))
+	}
 	for i, w := range f.workers {
 		if i >= len(prices) {
 			done(b.Pass(e, w, &build.Pass{Auction: id}))
@@ -109,7 +123,7 @@ func (f *exampleFarm) advance() {
 		} else if act, due := b.Act(); due {
 			done(b.Perform(e, auctioneer, &build.Auctioneer{Auction: b.Auction(), Act: act}))
 		} else if b.State == build.Panel && !b.Panelled {
-			e.Now = b.Deadline
+			e.Now = max(e.Now, b.Deadline)
 			b.Expire(e)
 		} else {
 			return
@@ -127,12 +141,13 @@ func (f *exampleFarm) runRound(annsOutput string) {
 		return openingOf("hello")
 	}
 	sealed := wire.Encode(&build.Lodgement{Sealed: [][]byte{{1}}})
-	for _, a := range b.Attempts {
-		if !a.Active() {
-			continue
-		}
+	running := slices.DeleteFunc(slices.Clone(b.Attempts), func(a build.Attempt) bool { return !a.Active() })
+	for _, a := range running {
+		done(b.Start(e, a.Worker, a.Lease(b.ID)))
+	}
+	e.Now += runMillis
+	for _, a := range running {
 		result, lease := opening(a.Worker), a.Lease(b.ID)
-		done(b.Start(e, a.Worker, lease))
 		done(b.Commit(e, a.Worker, &build.Commit{Lease: lease, Commitment: result.Commitment(e.Cluster, a.Worker, b.ID), Lodged: sealed}))
 	}
 	for _, a := range b.OpenNow() {
@@ -144,7 +159,7 @@ func (f *exampleFarm) runRound(annsOutput string) {
 func openingOf(content string) build.Opening {
 	file := build.Output{Path: "out", Type: build.OutputFile, Digest: sha256.Sum256([]byte(content)), Size: uint64(len(content))}
 	manifest := build.Manifest{Status: build.StatusExited, Outputs: []build.Output{file}}
-	return build.Opening{Summary: manifest.Summarise()}
+	return build.Opening{Summary: manifest.Summarise(), Work: build.Work{Millis: runMillis}}
 }
 
 func check(err error) {

@@ -94,9 +94,9 @@ func (p *Pool) checkTimedTerms(t *Terms) error {
 	return nil
 }
 
-// Stopped reports whether a pool that pays by time ended the build at the pool's own time limit, before the action's timeout. Such a
-// result tells nothing about the action, so it is not reused for later submissions. Stopped is also true if only some
-// runs hit the limit and no result was verified.
+// Stopped reports whether a pool that pays by time ended the build at the pool's own time limit, before the action's
+// timeout. Such a result tells nothing about the action, so it is not reused for later submissions. Stopped is also true
+// if only some runs hit the limit and no result was verified.
 func (b *Build) Stopped(pool *Pool) bool {
 	if b.Verdict == 0 || b.Verdict == Cancelled || b.Contest != nil || pool.LimitMillis(&b.Terms) == b.Terms.TimeoutMillis {
 		return false

@@ -14,37 +14,41 @@ import (
 //	1 assess          silent workers   treasury                fines that were put off; this phase computes all other amounts
 //	2 payFromSlashes  losers' stake    recheck and panel       the fees of a dispute; the treasury gets the rest
 //	3 payFees         escrow           auctioneer, validators  their fees, and what phase 2 has left unpaid
-//	4 payPrice        escrow           builder                 the second price; the treasury gets it if the builder has forged
+//	4 payPrice        escrow           builder                 its rate for the run's time; the treasury gets that if the builder has forged
 //	                  builder's stake  requester, others       the builder's debts, which are rare
 //	5 payExtras       escrow           workers, treasury       supplements and charges, which most builds lack
 //	6 closeBooks      earlier winners  requester               penalties for abandoning the build
 //	                  escrow           requester               all that is left; held stake returns to its workers
 //
-// No credit is made or lost, and the escrow of a settled build is zero. In settle_example_test.go the requester's budget is 25
-// credits. The builder ann bids 3 against a rival's 5. The default fees are 0.1 for the auctioneer, and 1 for each further
-// run. The build holds 13.333334 of each worker's stake, an amount at which forging does not pay (../auction/stake.go).
-// ann is honest once, and forges once. The requester pays 7.1 in both cases:
+// No credit is made or lost, and the escrow of a settled build is zero. In settle_example_test.go the requester declares 10
+// seconds, so a run is stopped after 40. The budget covers three such runs at the validators' rate of 0.02 credits a second,
+// and the auctioneer's fee. Every run takes 12 seconds, and is paid for 12.02.
+//
+// The builder ann bids a rate of 0.005 against a rival's 0.01. She is paid 0.014: the second price, and 0.004 for the
+// validations that she gives up (settle_builderrate.go). The build holds 1.6032 of each worker's stake, which pays for a
+// dispute and makes forging a loss (../auction/stake.go). ann is honest once, and forges once. The requester pays 0.65908 in
+// both cases:
 //
 //	ann's output is "hello"
-//	  requester pays escrow            25  escrow
-//	  escrow    pays auctioneer       0.1  auctioneer
-//	  escrow    pays cid                1  validator
-//	  escrow    pays bob                1  validator
-//	  escrow    pays ann                5  price
-//	  escrow    pays requester       17.9  refund
+//	  requester pays escrow        2.4112  escrow
+//	  escrow    pays auctioneer      0.01  auctioneer
+//	  escrow    pays cid           0.2404  validator
+//	  escrow    pays bob           0.2404  validator
+//	  escrow    pays ann          0.16828  price
+//	  escrow    pays requester    1.75212  refund
 //	ann's output is "forged"
-//	  requester pays escrow            25  escrow
-//	  ann       pays cid                1  recheck
-//	  ann       pays bob                1  recheck
-//	  ann       pays eve                1  panel
-//	  ann       pays dee                1  panel
-//	  ann       pays fay                1  panel
-//	  ann       pays treasury    8.333334  slash
-//	  escrow    pays auctioneer       0.1  auctioneer
-//	  escrow    pays cid                1  validator
-//	  escrow    pays bob                1  validator
-//	  escrow    pays treasury           5  price
-//	  escrow    pays requester       17.9  refund
+//	  requester pays escrow        2.4112  escrow
+//	  ann       pays cid           0.2404  recheck
+//	  ann       pays bob           0.2404  recheck
+//	  ann       pays eve           0.2404  panel
+//	  ann       pays dee           0.2404  panel
+//	  ann       pays fay           0.2404  panel
+//	  ann       pays treasury      0.4012  slash
+//	  escrow    pays auctioneer      0.01  auctioneer
+//	  escrow    pays cid           0.2404  validator
+//	  escrow    pays bob           0.2404  validator
+//	  escrow    pays treasury     0.16828  price
+//	  escrow    pays requester    1.75212  refund
 //
 // settle_fees.go computes the fees, and settle_fines.go the losses. b.Rules.Has is always true under the newest rules. The other
 // branches serve old logs, and farms that have not switched yet. docs/spec/PROTOCOL.md, section 9, has all amounts.
@@ -90,8 +94,9 @@ func (b *Build) assess(e *Env) bill {
 		price = 0
 	}
 	losses, uploadFee := b.losses(e), b.owedUploadFee(e)
-	// The next three calls matter only in pools that pay by time, in lease pools, and for workers whose stake the build does not hold.
-	b.fineLimits(e, losses)  // a run that is paid by time and claimed a limit is fined if others finished
+	// The next four calls matter only in pools that pay by time, in lease pools, and for workers whose stake the build does not hold.
+	b.fineLimits(e, losses) // a run that is paid by time and claimed a limit is fined if others finished
+	price = b.joinDebtToFine(e, price, losses)
 	b.stakeLosers(e, losses) // a loser that sat without held stake gets it held now, so that phase 2 can take it
 	b.fineLeasedLimit(e)     // a leased builder that claimed a limit is fined if others finished
 	return bill{price: price, uploadFee: uploadFee, losses: losses, fees: b.fees(e, losses)}

@@ -91,6 +91,21 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
+// joinDebtToFine returns the builder's price after fineLimits. A builder that has offered to pay for the work still owes
+// that price if it claims a limit. Its stake is held only once, so the debt then becomes a part of its fine.
+func (b *Build) joinDebtToFine(e *Env, price escrow.Credits, losses map[int]escrow.Credits) escrow.Credits {
+	if price >= 0 || !e.Pool.timedAuctions() {
+		return price
+	}
+	for i := range b.Attempts {
+		if fine, fined := losses[i]; fined && &b.Attempts[i] == b.Builder() {
+			losses[i] = min(b.Stake, fine-price)
+			return 0
+		}
+	}
+	return price
+}
+
 // causedRecheck reports whether attempt a is a repeated run (a recheck) that goes unpaid, because its own worker made
 // it necessary. That is so if the worker's first run claimed to finish, but the verdict is that the build hits a time
 // or memory limit. It applies only in a pool that pays by time.
@@ -109,4 +124,3 @@ func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
 func (b *Build) endedFirst(worker ID) bool {
 	return slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Worker == worker && !a.limited() })
 }
-
