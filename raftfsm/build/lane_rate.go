@@ -94,6 +94,15 @@ func PriceOfWork(rate escrow.Credits, work int64) escrow.Credits {
 	return min(cost, maxAmount+1)
 }
 
+// RateOfPrice returns the price of a core-second that a price for so many millionths of a core-second implies. It returns
+// 0 unless both are above 0.
+func RateOfPrice(price escrow.Credits, work int64) escrow.Credits {
+	if price <= 0 || work <= 0 {
+		return 0
+	}
+	return escrow.Credits(largestFactor(price, work))
+}
+
 // largestFactor undoes PriceOfWork: it returns the largest x with ⌊x · other / 10⁶⌋ ≤ price. So it gives the rate that
 // a price implies for some work, or the work that the price buys at a rate. The result is at most maxAmount.
 func largestFactor(price escrow.Credits, other int64) int64 {

@@ -78,12 +78,12 @@ func (b *Build) splitPrice(p *Pool, price, forWork escrow.Credits) BuilderPay {
 	if forWork <= 0 {
 		return BuilderPay{Flat: price}
 	}
-	rate := largestFactor(forWork, p.Rate.Work(b.Terms.Size, b.Terms.Size.Millis))
-	return BuilderPay{SecondPrice: min(escrow.Credits(rate), p.Rate.ValidatorRate), Flat: price - forWork}
+	rate := RateOfPrice(forWork, p.Rate.Work(b.Terms.Size, b.Terms.Size.Millis))
+	return BuilderPay{SecondPrice: min(rate, p.Rate.ValidatorRate), Flat: price - forWork}
 }
 
-// ownBid returns the builder's own bid as its pay, in a pool that pays by time.
-func (b *Build) ownBid(p *Pool) BuilderPay {
+// OwnBid returns the builder's own bid as its pay, in a pool that pays by time.
+func (b *Build) OwnBid(p *Pool) BuilderPay {
 	if p.Lane == LaneSpot {
 		return b.splitPrice(p, b.Price, b.Price)
 	}

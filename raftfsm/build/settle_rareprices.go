@@ -26,7 +26,7 @@ func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 // bidPrice returns the builder's own bid, which is its pay for a result that nobody could confirm.
 func (b *Build) bidPrice(e *Env) escrow.Credits {
 	if e.Pool.PaysByTime() {
-		return b.timedPrice(e.Pool, b.ownBid(e.Pool))
+		return b.timedPrice(e.Pool, b.OwnBid(e.Pool))
 	}
 	return b.metered(e, b.Price) + e.drawnPrice(b.Rules)
 }
