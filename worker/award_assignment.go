@@ -50,7 +50,6 @@ type assignment struct {
 	rows          rowSelection
 	allowance     allowance
 	warm          warmDirs
-	bidMillis     int64 // the build's declared run time; set only if this worker won the auction
 	// due is nil unless the assignment is deferred, which lets it wait for idle time. due is cancelled when the farm wants it to run now.
 	due context.Context
 	// start tells the farm, in the background, that the command is starting. Only the first call has an effect. executor.serve sets it.
@@ -63,7 +62,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered, salts: m.Salts,
 		rows:      rowSelection{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
-		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis, logBytes: min(max(m.LogBytes, 0), sandbox.DefaultLimits.LogBytes),
+		allowance: allowanceOf(m), logBytes: min(max(m.LogBytes, 0), sandbox.DefaultLimits.LogBytes),
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	if !l.isolated && build.CheckWarm(m.Warm) == nil && len(m.WarmOwner) > 0 {
@@ -118,8 +117,6 @@ type executor struct {
 	logs       *logStore
 	log        *slog.Logger
 	metrics    metrics
-
-	guessedMillis int64 // the time that the worker bids for if a build declares none; 0 for the time limit
 }
 
 // serve builds an assignment and commits to the result. If an earlier call or an earlier worker process has finished the
@@ -225,7 +222,6 @@ func (w *executor) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	if err := w.conclude(l, j, p, nonce, r); err != nil {
 		return err
 	}
-	w.noteOverrun(l, p)
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
 		return nil // do not learn from this duration: the job may have run several times, began outside a regular slot, or was a shift
 	}

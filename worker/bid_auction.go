@@ -26,6 +26,7 @@ type bidder struct {
 	kept      *keptResults
 	estimates *estimator
 	price     pricer // nil in a private pool
+	bidPrice  func(*gavelv1.Auction) (escrow.Credits, error)
 	standing  standingAsks
 	finished  *escrow.Credits // the price for selling a result that the worker already has; if nil, it sells none
 	promises  bool            // if true, each bid promises a finish time
@@ -42,11 +43,10 @@ type call struct {
 	auction, build, action   build.ID
 	platform                 string
 	profile                  build.Profile
-	account                  string
+	asked                    *gavelv1.Auction // as the farm sent it
 	rules                    build.Rules
 	timeoutMillis            int64
-	declaredMillis           int64  // 0 if the terms declare no size
-	cpuMillis                uint32 // likewise
+	declaredMillis           int64 // 0 if the terms declare no size
 	inputBytes               uint64
 	reserve, bond, stake     escrow.Credits // bond is 0 from rules version 8 on, so a worker can bid even with no free stake
 	farmMillis, openedMillis int64
@@ -58,8 +58,8 @@ type call struct {
 func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarted, slots int) (call, error) {
 	c := call{
 		platform: a.Platform, timeoutMillis: a.TimeoutMillis, inputBytes: a.InputBytes, reserve: escrow.Credits(a.Reserve), bond: escrow.Credits(a.Bond),
-		account: string(a.Account), rules: build.Rules(a.Rules), declaredMillis: min(a.Size.GetMillis(), a.TimeoutMillis),
-		cpuMillis: a.Size.GetCpuMillis(), stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
+		asked: a, rules: build.Rules(a.Rules), declaredMillis: min(a.Size.GetMillis(), a.TimeoutMillis),
+		stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
 	}
 	var err error
 	c.profile, err = build.ParseProfile(a.SandboxProfile)
@@ -145,8 +145,6 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	// costs it nothing: the farm passes over a bidder that is still full at the award.
 	case c.unstarted >= c.slots && !c.rules.Has(build.RuleEarlyClose):
 		return fmt.Sprintf("all %d slots are taken", c.slots), nil
-	case b.price == nil:
-		return "no price is configured", nil
 	case c.bond > c.stake:
 		return fmt.Sprintf("the bond of %s credits exceeds the free stake of %s", c.bond, c.stake), nil
 	}
@@ -155,6 +153,9 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 		return "", err
 	}
 	price, estimate, err := b.priceAndTime(c, sells)
+	if errors.Is(err, errNoPrice) {
+		return err.Error(), nil
+	}
 	if err != nil {
 		return "", err
 	}

@@ -2,15 +2,15 @@ package worker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"runtime"
-	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/userinput"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/raftfsm/wire"
 )
 
 // priceAndTime returns a bid's price, and the milliseconds that the worker expects to need from winning to committing.
@@ -19,29 +19,49 @@ import (
 // The time may be estimated from earlier builds. The price never uses that estimate, because this build may take far
 // longer.
 func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis int64, err error) {
-	if sells {
+	price, err = b.bidPrice(c.asked)
+	switch {
+	case err != nil:
+		return 0, 0, err
+	case sells && c.asked.Work > 0: // the bid stands for a rate, which a finished result must not raise
+		return min(price, *b.finished), finishMillis, nil
+	case sells:
 		return *b.finished, finishMillis, nil
 	}
 	if millis, err = b.estimates.bidMillis(c); err != nil {
 		return 0, 0, err
 	}
-	priced, err := b.pricedMillis(c)
-	if err != nil {
-		return 0, 0, err
-	}
-	price, err = b.price.Price(priced, c.cpuMillis)
-	if !c.rules.Has(build.RuleNegativePrices) {
-		price = max(0, price)
-	}
-	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), err
+	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), nil
 }
 
-// pricer sets the price of a bid.
+// errNoPrice says that a worker has no price for an auction.
+var errNoPrice = errors.New("no price is configured")
+
+// Bid returns the price that a worker with this configuration asks in an auction. If the pool pays by time, that is its
+// rate for the declared work. The pool then pays for the measured time, so a wrong declaration costs the worker nothing.
+// The configuration must be valid.
+func (c *Config) Bid(a *gavelv1.Auction) (escrow.Credits, error) {
+	if rate := c.CoreSecondRate(); rate != nil && a.Work > 0 {
+		return build.PriceOfWork(*rate, a.Work), nil
+	}
+	p := c.pricer()
+	if p == nil {
+		return 0, errNoPrice
+	}
+	millis := cmp.Or(a.Size.GetMillis(), guessedMillis(p), a.TimeoutMillis)
+	price, err := p.Price(min(millis, a.TimeoutMillis), a.Size.GetCpuMillis())
+	if !build.Rules(a.Rules).Has(build.RuleNegativePrices) {
+		price = max(0, price)
+	}
+	return price, err
+}
+
+// pricer sets the price of a whole build, in a pool that does not pay by time.
 type pricer interface {
 	Price(millis int64, cpuMillis uint32) (escrow.Credits, error)
 }
 
-// pricer returns the worker's price for auctions, or nil if it has none. A price that the owner chose for auctions comes
+// pricer returns the worker's price for a whole build, or nil if it has none. A price that the owner chose for auctions comes
 // before the rate. The configuration must be valid.
 func (c *Config) pricer() pricer {
 	switch {
@@ -50,7 +70,7 @@ func (c *Config) pricer() pricer {
 	case c.PricePerSecond != nil:
 		return secondPrice(*c.PricePerSecond)
 	case c.Rate != nil || c.MachineCost != nil:
-		return ratePrice(*c.rate())
+		return ratePrice(*c.CoreSecondRate())
 	}
 	return nil
 }
@@ -68,8 +88,7 @@ func (p ratePrice) Price(millis int64, cpuMillis uint32) (escrow.Credits, error)
 }
 
 // guessedMillis returns the time that p charges for if a build declares none, or 0 if it charges for the time limit.
-// A rate counts a guess, because the default time limit would make a bid ten times as high. The guess is guarded like a
-// declared time: see noteOverrun.
+// A rate counts a guess, because the default time limit would make a bid ten times as high.
 func guessedMillis(p pricer) int64 {
 	if _, ok := p.(ratePrice); ok {
 		return buildsize.FirstGuess.Milliseconds()
@@ -127,9 +146,9 @@ func (m Machine) Rate() (escrow.Credits, error) {
 	return escrow.Credits(m.CostPerHour).MulDivCeil(100, 3600*int64(m.Cores*m.UsePercent))
 }
 
-// rate returns the worker's price for a core-second in rate pools, or nil if it has no price at all. The
-// configuration must be valid.
-func (c *Config) rate() *escrow.Credits {
+// CoreSecondRate returns the worker's price for a core-second in pools that pay by time, or nil if it has no price at all.
+// The configuration must be valid.
+func (c *Config) CoreSecondRate() *escrow.Credits {
 	if c.MachineCost != nil {
 		rate, _ := c.MachineCost.Rate()
 		return &rate
@@ -147,7 +166,7 @@ func (c *Config) rate() *escrow.Credits {
 // That is 0 while every spot pool pays enough, because the rate would give the worker's sealed bids away.
 func (w *worker) rateToState() escrow.Credits {
 	paid := escrow.Credits(w.latest.Load().GetLowestSpotRate())
-	if own := w.config.rate(); own != nil && paid > 0 && *own > paid {
+	if own := w.config.CoreSecondRate(); own != nil && paid > 0 && *own > paid {
 		return *own
 	}
 	return 0
@@ -164,54 +183,4 @@ func (c *Config) validateRate() error {
 		return userinput.At("machine_cost", "is wrong: %v", err)
 	}
 	return nil
-}
-
-// These constants protect the worker from requesters who declare too short a build time. A pool that pays a flat price
-// per build does not stop a build at its declared time. So a requester could declare a short time and get a low bid for
-// a long build. The worker remembers each account that did so. For the duration overrunAge, it computes its bids for
-// that account from the build's time limit instead.
-const (
-	// A build counts as having overrun its declared time if it took at least overrunMultiple times as long, and also at
-	// least the duration overrunLeast. By default, a pool that charges by the core-second stops a build at that same point.
-	overrunMultiple = 4
-	overrunLeast    = 10 * time.Second
-	overrunAge      = 24 * time.Hour
-)
-
-// overrunRecord says when one of an account's builds last took far longer than its declared time.
-type overrunRecord struct{ WallMillis int64 }
-
-func (r *overrunRecord) Code(c *wire.Coder) { c.I64(&r.WallMillis) }
-
-func (r *overrunRecord) written() time.Time { return time.UnixMilli(r.WallMillis) }
-
-func accountKey(account string) build.ID { return wire.NewHasher("overrun").Text(account).Sum() }
-
-// noteOverrun remembers an account if the worker priced its build by the
-// declared or guessed time and the build took far longer.
-func (w *executor) noteOverrun(l assignment, p *Product) {
-	if fixedPay := l.sealTo != nil && l.allowance.millis == 0; l.builder && fixedPay { // not in a private pool or a rate pool
-		l.bidMillis = cmp.Or(l.bidMillis, w.guessedMillis)
-	}
-	if l.bidMillis <= 0 || p.ran-p.Lost < max(overrunLeast, overrunMultiple*time.Duration(l.bidMillis)*time.Millisecond) {
-		return
-	}
-	w.log.Warn("the build took far longer than it declared; a price per second counts the time limit of this account's builds for a day",
-		"build", full(l.build), "declared_ms", l.bidMillis, "ran_ms", p.ran.Milliseconds())
-	if err := w.stateDB.Put(bucketOverruns, accountKey(l.account), &overrunRecord{time.Now().UnixMilli()}); err != nil {
-		w.log.Warn("the overrun is not remembered", "why", err)
-	}
-}
-
-// pricedMillis returns the build time for which the worker charges, if its price is per second. That is normally the
-// time that the requester declared. If no time was declared, see guessedMillis. It is the build's time limit if a recent
-// build of the same account took far longer than declared.
-func (b *bidder) pricedMillis(c call) (int64, error) {
-	var r overrunRecord
-	found, err := b.stateDB.Get(bucketOverruns, accountKey(c.account), &r)
-	millis := cmp.Or(c.declaredMillis, min(guessedMillis(b.price), c.timeoutMillis))
-	if millis <= 0 || found && time.Since(r.written()) < overrunAge {
-		return c.timeoutMillis, err
-	}
-	return millis, err
 }

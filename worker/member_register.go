@@ -31,7 +31,7 @@ func (w *worker) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.rate() != nil || c.MaxStake > 0 { // in a private pool there is no stake
+	if c.CoreSecondRate() != nil || c.MaxStake > 0 { // in a private pool there is no stake
 		if err := w.limitRisk(ctx); err != nil {
 			return err
 		}

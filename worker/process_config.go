@@ -74,9 +74,10 @@ type Config struct {
 	// Docker engine. The default is 32 GiB.
 	ImageBytes int64 `json:"image_bytes,omitempty"`
 
-	// Price is a flat price for a build, in credits. It may be below 0.
+	// Price is a flat price for a build in a lease pool, in credits. It may be below 0. Spot and rate pools pay by time, so
+	// only Rate counts there.
 	Price *Amount `json:"price,omitempty"`
-	// PricePerSecond is a price for a second of building, in credits. It is multiplied by a build's
+	// PricePerSecond is a price for a second of building in a lease pool, in credits. It is multiplied by a build's
 	// declared time, or else by the build's time limit. Do not set both Price and PricePerSecond. A
 	// private pool needs neither.
 	PricePerSecond *Amount `json:"price_per_second,omitempty"`
@@ -85,10 +86,9 @@ type Config struct {
 	Ask *Amount `json:"ask,omitempty"`
 	// AskPerSecond is the price of a core-second in a metered batch pool. Unless set, it is Price, PricePerSecond or Rate.
 	AskPerSecond *Amount `json:"ask_per_second,omitempty"`
-	// Rate is the price of a core-second. Without Price and PricePerSecond, a bid in an auction is this rate times
-	// the build's cores and declared time, or one minute if it declares none. Unless set, it is computed from MachineCost. Without
-	// MachineCost, the default in rate pools is AskPerSecond or PricePerSecond, or 0.015 credits for a worker with only a flat
-	// price.
+	// Rate is the price of a core-second, which the worker asks in spot and rate pools. Without Price and PricePerSecond, a
+	// bid in a lease pool is this rate times the build's cores and declared time. Unless set, it is computed from MachineCost.
+	// Without MachineCost, it is AskPerSecond or PricePerSecond, or 0.015 credits for a worker with only a flat price.
 	Rate *Amount `json:"rate,omitempty"`
 	// MachineCost is the hourly cost of the machine. Set it instead of Rate.
 	MachineCost *Machine `json:"machine_cost,omitempty"`
@@ -114,7 +114,7 @@ type Config struct {
 	// MaxStake is the most stake that the worker risks on one build, in credits. The default is the
 	// whole stake. The worker gets no builds that need more than MaxStake.
 	MaxStake Amount `json:"max_stake,omitempty"`
-	// MinFee is the lowest fee for which the worker validates, in credits.
+	// MinFee is the lowest fee for which the worker validates in a batch, lease or lottery pool, in credits.
 	MinFee Amount `json:"min_fee,omitempty"`
 
 	// Slots is how many builds the worker runs at once; 1 unless set.

@@ -290,18 +290,17 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		}
 	}
 	own.inlines = p.Executor == JobRunner(own)
-	price := c.pricer()
 	w.disk.Dir, w.disk.Spare = c.Dir, diskSpareBytes
 	w.cluster = p.Farm
 	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	estimates := newEstimator(rs)
 	w.bidder = &bidder{
-		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
+		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.CoreSecondRate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
 		answers:  bidbatch.NewSender(p.Farm, w.rules),
-		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, room: w.room, log: w.log,
+		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: c.pricer(), bidPrice: c.Bid, offers: w.offers, room: w.room, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.current().class(w.rules()) },
 	}
@@ -310,7 +309,6 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
-	w.executor.guessedMillis = guessedMillis(price)
 	w.executor.idle = newIdleTime(beside.machine, w.executor.slots, c.Slots)
 	return nil
 }
@@ -338,7 +336,7 @@ func (w *worker) logStart() {
 	platforms, _ := w.offered()
 	w.log.Info("started", "name", c.Name, "operator", c.Operator, "pool", c.Pool, "machine", c.Machine, "class", w.class(),
 		"sandbox", c.Sandbox, "platforms", len(platforms), "slots", c.Slots, "extra_seats", *c.ExtraSeats, "stake", escrow.Credits(c.Stake), "cache_bytes", c.CacheBytes)
-	if rate := c.rate(); rate != nil {
+	if rate := c.CoreSecondRate(); rate != nil {
 		w.log.Info("its rate for a core-second in rate pools", "rate", *rate)
 	}
 	for _, note := range c.notes {

@@ -66,7 +66,7 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 // sizedRunner is the sandbox runner of one job. It keeps each command within the resources allowed to the job, and
 // records each command's run time.
 //
-// In a pool that charges by the core-second (a rate pool), time spent waiting for a processor does not count as run
+// In a pool that charges by the core-second, time spent waiting for a processor does not count as run
 // time. That holds for both the recorded time and the time in the Result.
 type sizedRunner struct {
 	sandbox.Runner
@@ -110,7 +110,7 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 		res.Detail += "; this limit follows from the size that the build declares"
 	}
 	if res.Status == sandbox.Timeout && s.Limits.Quota() != own.Quota() {
-		res.Detail += fmt.Sprintf("; its limit of CPUs in this rate pool was %g: ask for more with --cpus, or the platform property cpus", float64(s.Limits.Quota())/1000)
+		res.Detail += fmt.Sprintf("; its limit of CPUs in this pool was %g: ask for more with --cpus, or the platform property cpus", float64(s.Limits.Quota())/1000)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

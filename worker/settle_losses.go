@@ -90,7 +90,7 @@ func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 		}
 	}
 	now.refill = min(r.Lacks, escrow.Credits(s.Earnings))
-	if draining || !*w.config.RefillStake {
+	if draining || s.Withdrawing || !*w.config.RefillStake { // a refill would take the owner's withdrawal back
 		now.refill = 0
 	}
 	w.mu.Lock()

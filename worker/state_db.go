@@ -24,7 +24,6 @@ const (
 	bucketAttempts  bucket = "attempts"  // by assignment
 	bucketDurations bucket = "durations" // by action, or platform
 	bucketOwed      bucket = "owed"      // the stake to deposit, under one key
-	bucketOverruns  bucket = "overruns"  // by account
 	bucketTools     bucket = "tools"     // when the machine's tools changed, under one key
 	bucketStanding  bucket = "standing"  // the losses that are logged and the last slash, by farm and account
 )
@@ -151,7 +150,7 @@ func openStateDB(path string) (*stateDB, error) {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		for _, s := range []bucket{bucketBids, bucketAsks, bucketFinished, bucketAttempts, bucketDurations, bucketOwed, bucketOverruns, bucketTools, bucketStanding} {
+		for _, s := range []bucket{bucketBids, bucketAsks, bucketFinished, bucketAttempts, bucketDurations, bucketOwed, bucketTools, bucketStanding} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(s)); err != nil {
 				return err
 			}
@@ -290,7 +289,6 @@ func forgetPromises(rs records, now time.Time) error {
 	return errors.Join(
 		forget(rs, bucketBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),
 		forget(rs, bucketAsks, func() *askRecord { return new(askRecord) }, now, askAge),
-		forget(rs, bucketOverruns, func() *overrunRecord { return new(overrunRecord) }, now, overrunAge),
 		forget(rs, bucketFinished, func() *finishedRecord { return new(finishedRecord) }, now, bidAge),
 	)
 }

@@ -33,12 +33,12 @@
 //	          order_imageenv.go           the environment variables that come from the image
 //	          order_escrow.go             a submission waits for credits that the account's other builds hold
 //	          order_total.go              a limit that several orders share
-//	          order_lowbalance.go         the terms are lowered, or the pool is changed, if the account has too few credits
+//	          order_lowbalance.go         the terms are lowered if the account has too few credits
+//	          order_fit.go                a shorter time limit fits a build to the credits, and to the sellers' stakes
 //	          order_packages.go           the packages of lock files are added to the inputs
 //	          order_warmdirs.go           directories that workers keep between builds (--warm)
 //	          order_withheldcommand.go    the command is kept out of the attestations
 //	price     price_quote.go              the estimated cost of an order
-//	          price_sellers.go            what each seller will bid for a build of another size
 //	run       run.go                      Run and Finish: whether a build is tried again
 //	          run_resubmit.go             a refused submission is repeated; the terms of a replacement build
 //	          run_tries.go                the tries of one request, its cost, and its cancellation

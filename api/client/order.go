@@ -35,7 +35,8 @@ import (
 )
 
 const (
-	// DefaultMaxPrice is the maximum payment to a builder, unless the order sets one.
+	// DefaultMaxPrice is the maximum payment to a builder in a pool with flat prices, unless the order sets one. In a
+	// pool that pays by time, the default follows from the build's size.
 	DefaultMaxPrice = buildterms.DefaultMaxPrice
 	// DefaultTimeout is the command's time limit, unless the order sets one.
 	DefaultTimeout = buildterms.DefaultTimeout
@@ -101,7 +102,7 @@ type Order struct {
 	Cached     bool             // reuse this account's earlier verified result, or join its equal build that is under way
 
 	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's earlier
-	// builds of the command. It is not part of the action.
+	// builds of the command with the same Purpose.Project. It is not part of the action.
 	ExpectTime time.Duration
 
 	// These amounts are in micro-credits. nil selects the pool's default.
@@ -259,8 +260,8 @@ func (f *Farm) place(ctx context.Context, order *Order) (*Placed, error) {
 	if terms.LogKey, err = f.publicLogKey(); err != nil {
 		return nil, err
 	}
-	if d.rules.Lane == build.LaneRate && d.basis == basisGuess {
-		f.Tell("%s", d.guessNotice())
+	if notice := d.guessNotice(); notice != "" {
+		f.Tell("%s", notice)
 	}
 	if warning := sizeWarning(d.pool, terms.Size.Need()); warning != "" {
 		f.Tell("warning: %s", warning)
@@ -301,10 +302,6 @@ func exitedWithZero(b *gavelv1.Build) bool {
 func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *gavelv1.Build, _ error) {
 	o := d.order
 	receipt, reserved, err := f.submitWithinTotal(ctx, d)
-	if lacksFunds(err) && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && buildsize.DefaultPool(d.info.Pools) != "" {
-		fees := d.terms.Budget - d.terms.Reserve
-		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, buildsize.DefaultPool(d.info.Pools))
-	}
 	if err != nil {
 		return nil, nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
@@ -341,7 +338,7 @@ func (d *draft) refusedOption(err error) string {
 		return "timeout"
 	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(buildsize.Params(d.info), t):
 		return "budget"
-	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // rate pools are left out, because the build's size sets their least escrow
+	case refused.Code == build.CodeFunds && !d.rules.PaysByTime(): // otherwise the build's size sets the least escrow
 		return "max-price"
 	}
 	return ""

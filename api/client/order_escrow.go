@@ -31,9 +31,9 @@ func lacksFunds(err error) bool {
 // submitFunded submits a draft. If the balance is too low, it waits for the escrow of the account's other builds. It
 // makes the draft cheaper only if that escrow would not be enough.
 func (f *Farm) submitFunded(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
-	send := func() (*gavelv1.Receipt, error) { return f.sendTerms(ctx, d) }
 	waiter := f.newEscrowWaiter(f.Farm())
 	for {
+		send := f.fittingStakes(ctx, &d.fitter, d.terms, func() (*gavelv1.Receipt, error) { return f.sendTerms(ctx, d) })
 		receipt, err := f.submit(ctx, d.terms, d.pool, send)
 		if !lacksFunds(err) {
 			return receipt, err
@@ -42,8 +42,10 @@ func (f *Farm) submitFunded(ctx context.Context, d *draft) (*gavelv1.Receipt, er
 		case waiter.await(ctx, d.terms.Budget+d.terms.Priority):
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case f.fitToBalance(ctx, d, waiter.funds.available): // each fit makes the draft cheaper, so the loop ends
-		case waiter.funds.held > 0 && f.fitToBalance(ctx, d, waiter.funds.available+waiter.funds.held):
+		// Each fit makes the draft cheaper, so the loop ends. A build that is paid by time waits for all of the account's
+		// credits, because the remainder of a balance might buy too short a run.
+		case !d.rules.PaysByTime() && f.fitToBalance(d, waiter.funds.available):
+		case f.fitToBalance(d, waiter.funds.available+waiter.funds.held):
 		default:
 			return nil, err
 		}

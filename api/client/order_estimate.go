@@ -42,6 +42,9 @@ type draft struct {
 	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
 	estimate buildsize.Estimate
 	basis    string
+
+	fitter   fitter
+	toldLess bool // the user knows that the balance has lowered the terms
 }
 
 // draft resolves an order's image, pool, expected run time and terms. It changes nothing on the farm.
@@ -79,17 +82,36 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if err := f.estimate(ctx, d); err != nil {
 		return nil, err
 	}
-	if d.terms, err = o.request().InPool(d.info, d.pool, d.estimate); errors.As(err, new(buildterms.TooLowError)) {
+	d.fitter = fitter{pool: d.rules, derive: d.termsUnder}
+	if d.terms, err = d.termsUnder(fit{}); errors.As(err, new(buildterms.TooLowError)) {
 		err = refusal.Because(fmt.Errorf("%w. Raise that amount or leave the flag out. You can also give a shorter --expect-time or --timeout", err))
 	}
 	return d, err
 }
 
-// estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
-// machines of an account get the same estimate.
+// termsUnder returns the draft's terms within a fit, without the fields that depend on the upload.
+func (d *draft) termsUnder(x fit) (*build.Terms, error) {
+	request := d.order.request()
+	request.Budget = x.limitBudget(request.Budget)
+	e := d.estimate
+	e.AtMost = x.declaredMillis
+	return request.InPool(d.info, d.pool, e)
+}
+
+// firstBuild returns the estimate for a command without earlier builds. The buyer of a single run pays for the declared
+// time, and the sellers in a score auction promise it. So these builds declare only a minute.
+func (d *draft) firstBuild() buildsize.Estimate {
+	if o := d.order; !o.Once && o.WorthPerMinute == nil {
+		return buildsize.FirstBuild(d.rules, o.Action.TimeoutMillis)
+	}
+	return buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}
+}
+
+// estimate predicts how long a draft's command will run. It uses only the farm's record of the project's earlier
+// builds, so all machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	a := &d.order.Action
-	d.estimate, d.basis = d.order.request().EstimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
+	d.estimate, d.basis = d.order.request().EstimateOr(d.firstBuild()), basisGuess
 	if !d.estimate.Guess {
 		d.basis = basisGiven
 	}
@@ -97,7 +119,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 		return nil
 	}
 	key := buildsize.Key(a)
-	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: earlierAsked, Command: key[:]})
+	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: earlierAsked, Command: key[:], Project: new(d.order.Purpose.Proto().GetProject())})
 	if err != nil {
 		return fmt.Errorf("asking for earlier builds of the command: %w", refusal.Plain(err))
 	}
@@ -113,13 +135,13 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			break
 		}
 	}
-	// If earlier builds ran with a warm cache, declare enough time for a cold run, or the rate pool would stop such a
+	// If earlier builds ran with a warm cache, declare enough time for a cold run, or the pool would stop such a
 	// run. A warm build with --verify never is exempt, for two reasons. Its requester pays for all of the declared time.
 	// And it runs on only one worker, so a stop cannot make workers disagree.
-	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
+	if d.rules.PaysByTime() && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
-	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() {
+	if d.basis == basisEarlier && d.rules.PaysByTime() && d.estimate.Millis > firstGuess.Milliseconds() {
 		me, err := f.self.accountFor(ctx, list.Builds...)
 		if err != nil {
 			return err
@@ -131,15 +153,20 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	return nil
 }
 
-// guessNotice returns a message that tells the user that the command's run time was guessed, and how that affects the build
-// in a rate pool.
+// guessNotice tells the user that the command's run time was guessed, if that may change the bill or stop the build.
+// Otherwise it returns "".
 func (d *draft) guessNotice() string {
-	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
-	if d.order.Once {
-		return text + ". The command runs only once, so you pay for all of that time"
+	if !d.rules.PaysByTime() || d.basis != basisGuess {
+		return ""
 	}
-	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
-		text += ". This build ignores --verify and is always verified by a rebuild. You then pay for the measured run time, not for the expected time"
+	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
+	switch sample := d.order.SamplePPM; {
+	case d.order.Once:
+		return text + ". The command runs only once, so you pay for all of that time"
+	case sample != 0 && sample != d.terms.SamplePPM:
+		return text + ". This build ignores --verify and is always verified by a rebuild. You then pay for the measured run time, not for the expected time"
+	case buildsize.LimitFollowsPrice(d.rules):
+		return ""
 	}
 	return text
 }

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"context"
 	"sort"
 
-	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
@@ -16,47 +14,52 @@ const validatorsGetLess = "the validators may not be paid for all of their time"
 // fitToBalance changes a draft (a build about to be submitted) so that the given balance covers it, and tells the user.
 // It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
 // cheap enough.
-func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credits) bool {
-	if d.order.Budget != nil || d.terms.Budget+d.terms.Priority <= balance {
+func (f *Farm) fitToBalance(d *draft, balance escrow.Credits) bool {
+	budget := d.terms.Budget
+	if d.order.Budget != nil || budget+d.terms.Priority <= balance {
 		return false
+	}
+	change := d.lowerEscrow(balance)
+	if change != "" && !d.toldLess {
+		f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, budget, d.pool.Name, change)
+		d.toldLess = true
+	}
+	return change != ""
+}
+
+// lowerEscrow changes the draft's terms so that a balance covers them, and says what has changed. It returns "" if
+// the balance is too small.
+func (d *draft) lowerEscrow(balance escrow.Credits) string {
+	if buildsize.LimitFollowsPrice(d.rules) {
+		if !d.fitter.toCredits(d.terms, balance) {
+			return ""
+		}
+		return d.fitter.limitText(d.terms)
 	}
 	if budget := balance - d.terms.Priority; budget >= d.leastBudget() {
-		f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, validatorsGetLess)
 		d.terms.Budget = budget
-		return true
+		return validatorsGetLess
 	}
-	if d.order.MaxPrice != nil {
-		return false
+	t := d.termsWithin(balance)
+	if d.order.MaxPrice != nil || t == nil {
+		return ""
 	}
-	fitted := *d
-	t := fitted.termsWithin(balance)
-	if other := buildsize.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
-		fitted.pool, _ = buildterms.ChoosePool(d.info.Pools, other)
-		fitted.rules = buildsize.Rules(fitted.pool)
-		if f.estimate(ctx, &fitted) != nil {
-			return false
-		}
-		t = fitted.termsWithin(balance)
-	}
-	if t == nil {
-		return false
-	}
-	told := "the maximum price is lowered to " + t.Reserve.String()
-	if fitted.rules.Lane == build.LaneRate {
-		told = "pool " + t.Pool + " runs the build, with a time limit of " + words.LastingMillis(fitted.rules.LimitMillis(t))
-	} else if fitted.rules.DefaultBudget(buildsize.Params(d.info), t, escrow.Credits(fitted.pool.SpotRate)) > t.Budget {
-		told += ", and " + validatorsGetLess
-	}
-	f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
 	t.Replaces = d.terms.Replaces
-	*d, d.terms = fitted, t
-	return true
+	d.terms = t
+	if d.rules.PaysByTime() {
+		return d.fitter.limitText(t)
+	}
+	change := "the maximum price is lowered to " + t.Reserve.String()
+	if d.rules.DefaultBudget(buildsize.Params(d.info), t, escrow.Credits(d.pool.SpotRate)) > t.Budget {
+		change += ", and " + validatorsGetLess
+	}
+	return change
 }
 
 // termsWithin returns terms for the draft build that cost at most the given balance, or nil if there are none. It
-// lowers only values that the user has not set. In a pool that pays by run time, it lowers the time that was guessed
-// for a command's first build, but not below shortGuess. In a pool with auctions it lowers the maximum price, but not
+// lowers only values that the user has not set. In a rate pool, it lowers the time that was guessed
+// for a command's first build, but not below shortGuess. In a pool with flat prices it lowers the maximum price, but not
 // below a validator's fee.
 func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
@@ -80,7 +83,7 @@ func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 }
 
 // leastBudget returns the lowest budget that pays the draft's maximum price and all flat fees, and covers its value at
-// risk. The default budget of a spot pool may be higher, because it also pays the validators' time.
+// risk. The default budget of a spot pool with flat fees may be higher, because it also pays the validators' time.
 func (d *draft) leastBudget() escrow.Credits {
 	return max(d.rules.LeastBudget(buildsize.Params(d.info), d.terms), d.terms.RiskBudget())
 }

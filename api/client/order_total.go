@@ -32,6 +32,13 @@ func NewTotal(limit escrow.Credits) *Total {
 	return &Total{unspent: limit, released: make(chan struct{})}
 }
 
+// left returns the limit, less the cost of the builds that have ended.
+func (t *Total) left() escrow.Credits {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.unspent
+}
+
 // reservation is the part of a Total that one build may cost. It is nil for an order without a Total.
 type reservation struct {
 	total  *Total
@@ -137,13 +144,13 @@ func (r *reservation) endWith(ctx context.Context, f *Farm, b *gavelv1.Build) {
 // submitWithinTotal submits a draft once its order's Total covers the escrow. A request that the farm answers for free
 // needs no part of the Total, and does not wait.
 func (f *Farm) submitWithinTotal(ctx context.Context, d *draft) (*gavelv1.Receipt, *reservation, error) {
-	total, need := d.order.Total, d.terms.Budget+d.terms.Priority
+	total := d.order.Total
 	if total == nil {
 		receipt, err := f.submitFunded(ctx, d)
 		return receipt, nil, err
 	}
 	for {
-		reserved, released, over := total.tryReserve(need)
+		reserved, released, over := total.tryReserve(d.terms.Budget + d.terms.Priority)
 		if reserved != nil {
 			receipt, err := f.submitFunded(ctx, d)
 			if err != nil {
@@ -154,6 +161,10 @@ func (f *Farm) submitWithinTotal(ctx context.Context, d *draft) (*gavelv1.Receip
 		}
 		if receipt := f.submitIfFree(ctx, d); receipt != nil {
 			return receipt, nil, nil
+		}
+		if over != nil && d.fitter.toCredits(d.terms, total.left()) {
+			f.Tell("--total has %s credits left, so %s", d.terms.Budget+d.terms.Priority, d.fitter.limitText(d.terms))
+			continue
 		}
 		if over != nil {
 			return nil, nil, over

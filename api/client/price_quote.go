@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -25,7 +26,7 @@ const feeMillis = 600_000
 type Quote struct {
 	Pool string `json:"pool"`
 	Lane string `json:"lane"`
-	// Expected is Builder + Validators + Fees. Most is the worst-case cost, with a dispute. Escrow is the amount that
+	// Expected is Builder + Validators + Fees. Most is the worst-case cost, also with a dispute. Escrow is the amount that
 	// is held from the account until the build has settled.
 	Expected   int64 `json:"expected"`
 	Builder    int64 `json:"builder"`
@@ -36,19 +37,21 @@ type Quote struct {
 	// PriceKnown is false if there is no price to estimate from: the pool has had no paid build, or no worker has
 	// offered a price yet. Builder is then the maximum payment to a builder.
 	PriceKnown bool `json:"price_known"`
-	// Rate and ValidatorRate are prices per core-second in a rate pool. A spot pool has only ValidatorRate.
+	// Rate and ValidatorRate are prices per core-second in a pool that pays by time. ForgoneRate is the part of Rate that
+	// pays the builder for the validations which it gives up, and the rest is the second price.
 	Rate          int64 `json:"rate,omitempty"`
+	ForgoneRate   int64 `json:"forgone_rate,omitempty"`
 	ValidatorRate int64 `json:"validator_rate,omitempty"`
 
 	// ExpectedMillis is the command's expected run time. Basis says where that figure comes from: "given", "earlier builds" or "guess".
 	ExpectedMillis int64  `json:"expected_millis"`
 	Basis          string `json:"basis"`
-	CPUMillis      int64  `json:"cpu_millis,omitempty"` // the thousandths of a core that a rate pool charges for
+	CPUMillis      int64  `json:"cpu_millis,omitempty"` // the thousandths of a core that the pool charges for, if it pays by time
 	LimitMillis    int64  `json:"limit_millis"`         // the time after which a run is stopped
 	TimeoutMillis  int64  `json:"timeout_millis"`
 	SamplePPM      uint32 `json:"sample_ppm"` // the probability of a rebuild, in millionths
 
-	// Warning says why the build would probably be refused, wait, find no builder or get a smaller machine.
+	// Warning says why the build would probably be refused, wait or get a smaller machine.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -66,9 +69,12 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	if err := t.Validate(buildsize.Params(d.info), d.rules); err != nil {
 		return nil, refusal.Because(err)
 	}
-	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules), Terms: wire.Encode(t)})
+	pools, err := prospect(ctx, f.Farm(), t)
 	if err != nil {
 		return nil, fmt.Errorf("asking for pool %s: %w", d.pool.Name, refusal.Plain(err))
+	}
+	if pools.Obstacle != nil && d.fitter.toStakes(ctx, f.Farm(), t) { // as a submission would
+		pools.Obstacle = nil
 	}
 	var market build.Market
 	if len(pools.Pools) != 1 || wire.Decode(pools.Pools[0].Rules, d.rules) != nil || wire.Decode(pools.Pools[0].Market, &market) != nil {
@@ -77,6 +83,9 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	q := &Quote{
 		Pool: d.pool.Name, Lane: d.pool.Lane, ExpectedMillis: min(d.estimate.Millis, t.TimeoutMillis), Basis: d.basis,
 		LimitMillis: d.rules.LimitMillis(t), TimeoutMillis: t.TimeoutMillis, SamplePPM: t.SamplePPM, Escrow: int64(t.Budget + t.Priority),
+	}
+	if d.estimate.Guess && d.rules.PaysByTime() {
+		q.ExpectedMillis = t.Size.Millis
 	}
 	q.Warning = cmp.Or(obstacleWarning(pools.Obstacle), sizeWarning(d.pool, t.Size.Need()))
 	if err := f.quotePrices(ctx, d, &market, q); err != nil {
@@ -108,11 +117,45 @@ func (f *Farm) quotePrices(ctx context.Context, d *draft, market *build.Market, 
 		return err
 	}
 	large, small := d.splitBySize(list.Workers)
+	present := slices.DeleteFunc(large, func(w *gavelv1.Worker) bool {
+		return w.Absent || w.Draining || w.Rest != nil || w.Pool != d.rules.Name && w.Pool != d.rules.Shares
+	})
 	if d.rules.Lane == build.LaneRate {
-		quoteRate(d, market, large, q)
+		q.PriceKnown = len(market.Rates()) > 0
+		d.quoteTime(secondAsk(d.rules, market, present), present, q)
 		return nil
 	}
-	return f.quoteFlat(ctx, d, large, small, q)
+	sold, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
+	if err != nil {
+		return err
+	}
+	sales := d.paidAmong(sold.Builds, small)
+	if !d.rules.PaysByTime() {
+		return d.quoteFlat(sales, d.paidAmong(d.earlier, small), q)
+	}
+	sales = slices.DeleteFunc(sales, func(b *gavelv1.Build) bool { return b.ValidatorRate == 0 }) // sold under older rules
+	q.PriceKnown = len(sales) > 0
+	d.quoteTime(usual(sales, func(b *gavelv1.Build) int64 { return b.Rate - b.ForgoneRate }, d.rules.Rate.ValidatorRate), present, q)
+	return nil
+}
+
+// paidAmong returns those builds of the draft's pool whose builder was paid, and is not one of the small workers.
+func (d *draft) paidAmong(builds []*gavelv1.Build, small map[string]bool) []*gavelv1.Build {
+	return slices.DeleteFunc(slices.Clone(builds), func(b *gavelv1.Build) bool {
+		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String() || small[b.Winner]
+	})
+}
+
+// usual returns the median of a figure over some sales, but at most the maximum. Without a sale it returns the maximum.
+func usual(sales []*gavelv1.Build, figure func(*gavelv1.Build) int64, maximum escrow.Credits) escrow.Credits {
+	if len(sales) == 0 {
+		return maximum
+	}
+	var all []int64
+	for _, b := range sales {
+		all = append(all, figure(b))
+	}
+	return min(maximum, escrow.Credits(buildsize.Median(all)))
 }
 
 // splitBySize returns the workers whose machines are large enough for a draft, and the names of the other workers.
@@ -140,63 +183,64 @@ func (d *draft) splitBySize(workers []*gavelv1.Worker) (large []*gavelv1.Worker,
 	return large, small
 }
 
-// quoteRate estimates a draft's price in a rate pool, from the rates that the available workers among large currently offer.
-func quoteRate(d *draft, market *build.Market, large []*gavelv1.Worker, q *Quote) {
-	present := map[string]bool{}
-	for _, w := range large {
-		present[string(w.Id)] = !w.Absent && !w.Draining && w.Rest == nil
+// secondAsk returns the second price of a core-second in a rate pool, if all present workers are free.
+func secondAsk(pool *build.Pool, market *build.Market, present []*gavelv1.Worker) escrow.Credits {
+	lowest := map[string]escrow.Credits{} // by operator
+	for _, w := range present {
+		var id build.ID
+		copy(id[:], w.Id)
+		rate, stands := market.Rate(id)
+		if other, seen := lowest[w.Operator]; stands && rate <= pool.Rate.ValidatorRate && (!seen || rate < other) {
+			lowest[w.Operator] = rate
+		}
 	}
-	e, rules := market.Estimate(d.rules, d.terms, func(worker build.ID) bool { return present[string(worker[:])] }), &d.rules.Rate
-	q.Rate, q.ValidatorRate, q.CPUMillis = int64(e.Rate), int64(rules.ValidatorRate), rules.PaidCPUMillis(d.terms.Size)
-	q.Builder, q.Validators, q.Most, q.PriceKnown = int64(e.Builder), int64(e.Validators), int64(e.Most), len(market.Rates()) > 0
+	rates := slices.Sorted(maps.Values(lowest))
+	if len(rates) < 2 {
+		return pool.Rate.ValidatorRate
+	}
+	return rates[min(max(1, int(pool.Settings.Chance)), len(rates)-1)]
 }
 
-// quoteFlat fills in q for a pool with prices that is not a rate pool. It estimates the builder's price from the pool's newest paid builds.
-// large and small are the results of splitBySize.
-func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker, small map[string]bool, q *Quote) error {
-	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
-	if err != nil {
-		return err
-	}
-	unpaid := func(b *gavelv1.Build) bool {
-		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String()
-	}
-	sales := slices.DeleteFunc(list.Builds, unpaid) // filter here too, because coordinators of earlier releases ignore the request's SoldIn filter
-	usual := func(figure func(*gavelv1.Build) int64, maximum escrow.Credits) escrow.Credits {
-		var all []int64
-		for _, b := range sales {
-			if !small[b.Winner] {
-				all = append(all, figure(b))
-			}
+// quoteTime fills in q for a pool that pays by time, from the second price of a core-second.
+func (d *draft) quoteTime(second escrow.Credits, present []*gavelv1.Worker, q *Quote) {
+	t, rules, fees := d.terms, &d.rules.Rate, buildsize.Params(d.info)
+	if build.Rules(d.info.Rules).Has(build.RuleForgoneSeatsPaid) {
+		parties := map[string]bool{}
+		for _, w := range present {
+			parties[(&build.Worker{Operator: w.Operator, Machine: w.Machine}).DomainIn(d.rules)] = true
 		}
-		if q.PriceKnown = len(all) > 0; !q.PriceKnown {
-			return maximum
-		}
-		return min(maximum, escrow.Credits(buildsize.Median(all)))
+		q.ForgoneRate = int64(rules.ForgoneRate(second, t, len(parties)))
 	}
+	q.Rate = int64(second) + q.ForgoneRate
+	q.ValidatorRate = int64(rules.ValidatorRate)
+	q.CPUMillis = rules.PaidCPUMillis(t.Size)
+	q.Builder = int64(rules.Cost(escrow.Credits(q.Rate), t.Size, q.ExpectedMillis))
+	validators, _ := rules.Cost(rules.ValidatorRate, t.Size, q.ExpectedMillis).MulDivFloor(t.ValidatorRuns()*int64(t.SamplePPM), draw.PPM) // the budget is higher
+	q.Validators = int64(validators)
+	q.Fees = int64(fees.For(d.rules, t).AuctioneerFee)
+	q.Most = int64(t.Budget)
+	if d.rules.Lane == build.LaneRate { // no limit of the user raises what its runs can earn
+		least := *t
+		least.Reserve = rules.Most(t)
+		q.Most = int64(d.rules.LeastBudget(fees, &least))
+	}
+}
+
+// quoteFlat fills in q for a pool with flat fees. It estimates the builder's price from the pool's newest sales, and from
+// the sales of the draft's own command.
+func (d *draft) quoteFlat(sales, own []*gavelv1.Build, q *Quote) error {
 	t, params := d.terms, buildsize.Params(d.info).In(d.rules)
 	switch {
 	case d.rules.Lane == build.LaneBatch && d.rules.Batch.Metered:
-		q.Builder = int64((&build.BatchRules{Metered: true, Reserve: usual((*gavelv1.Build).GetShare, d.rules.Batch.Reserve)}).Most(q.ExpectedMillis))
+		q.Builder = int64((&build.BatchRules{Metered: true, Reserve: usual(sales, (*gavelv1.Build).GetShare, d.rules.Batch.Reserve)}).Most(q.ExpectedMillis))
 	case d.rules.Lane == build.LaneLottery:
-		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
+		q.Builder = int64(min(params.ValidatorFee, params.UploadFee))
+	case len(own) > 0: // this command's last price is the best guide
+		q.Builder = int64(usual(own[:1], (*gavelv1.Build).GetPayment, t.Reserve))
 	default:
-		own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid)
-		sellers, err := f.sellersOf(ctx, d, large, slices.Concat(sales, own))
-		if err != nil {
-			return err
-		}
-		if len(sellers) > 0 {
-			q.Builder, q.PriceKnown = int64(auctionPrice(sellers, t, d.rules.Settings.Chance)), true
-			q.Warning = cmp.Or(q.Warning, lowPriceWarning(sellers, t))
-			break
-		}
-		own = slices.DeleteFunc(own, func(b *gavelv1.Build) bool { return small[b.Winner] })
-		if len(own) > 0 { // without bids, this command's last price is the best guide
-			sales = own[:1]
-		}
-		q.Builder = int64(usual((*gavelv1.Build).GetPayment, t.Reserve))
+		q.Builder = int64(usual(sales, (*gavelv1.Build).GetPayment, t.Reserve))
 	}
+	q.PriceKnown = len(sales)+len(own) > 0 || d.rules.Lane == build.LaneLottery
 	if d.rules.Lane.Auctions() {
 		q.Fees = int64(params.AuctioneerFee)
 	}

@@ -110,7 +110,7 @@ func (f *Farm) tellMissed(placed *Placed, r *Report) {
 	}
 }
 
-// Finish is like Wait, for a build that a rate pool may stop. Finish resubmits a stopped build with a longer
+// Finish is like Wait, for a build that its pool may stop. Finish resubmits a stopped build with a longer
 // declared time, up to the build's timeout, and returns the last build's report. The order's MaxPrice limits each
 // build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
 // Finish returns the stopped build's report.
@@ -128,7 +128,7 @@ type retryReason int
 
 const (
 	notAgain          retryReason = iota
-	againStopped                  // a rate pool stopped the build; the next one gets more time
+	againStopped                  // the pool stopped the build; the next one gets more time
 	againInterrupted              // workers stopped responding; the next build has the same terms
 	againCold                     // the warm cache may be wrong; the next build does not use it
 	againContradicted             // most machines got another result; the next build ignores cached results

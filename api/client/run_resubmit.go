@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
@@ -20,6 +18,7 @@ import (
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
@@ -80,32 +79,31 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build, tried *tries)
 	if err != nil {
 		return id, nil, err
 	}
-	info = proto.CloneOf(info) // its time is updated after each wait
-	t, _, err := nextTerms(ended, info)
+	next, err := newNextTry(ended, info)
 	if err == nil {
-		err = tried.checkLimits(t)
+		err = tried.checkLimits(next.terms)
 	}
 	if err != nil {
 		return id, nil, err
 	}
-	reserved, err := tried.total().reserve(ctx, t.Budget+t.Priority)
+	reserved, err := tried.total().reserve(ctx, next.terms.Budget+next.terms.Priority)
+	for errors.Is(err, ErrOverTotal) && next.fitter.toCredits(next.terms, tried.total().left()) {
+		reserved, err = tried.total().reserve(ctx, next.terms.Budget+next.terms.Priority)
+	}
 	if err != nil {
 		return id, nil, err
 	}
-	info.FarmMillis, err = f.FarmMillis(ctx) // the wait may have been long
-	if err == nil {
-		id, err = f.submitNextTry(ctx, ended, info)
-	}
-	if err != nil {
+	if id, err = f.submitNextTry(ctx, next); err != nil {
 		reserved.endUnsent(err)
 		return id, nil, err
 	}
 	return id, reserved, nil
 }
 
-// submitNextTry submits the replacement of an ended build. It keeps the prices of info, so the escrow stays as nextTerms gives it.
-func (f *Farm) submitNextTry(ctx context.Context, ended *gavelv1.Build, info *gavelv1.InfoResponse) (id [32]byte, err error) {
-	if ended.Status == buildsize.Stopped && !build.Rules(info.Rules).Has(build.RuleTries) { // newer rules answer with the next try
+// submitNextTry submits the replacement of an ended build. Its escrow may fall, but never rises.
+func (f *Farm) submitNextTry(ctx context.Context, next *nextTry) (id [32]byte, err error) {
+	ended, t := next.ended, next.terms
+	if ended.Status == buildsize.Stopped && !build.Rules(next.info.Rules).Has(build.RuleTries) { // newer rules answer with the next try
 		own, err := f.ownBuilds(ctx, ListedBuilds)
 		if err != nil {
 			return id, err
@@ -119,59 +117,85 @@ func (f *Farm) submitNextTry(ctx context.Context, ended *gavelv1.Build, info *ga
 	}
 	request := wire.NewHasher("replace").Var(ended.Id).Sum() // derived from the ended build, so that two concurrent callers create only one build
 	waiter := f.newEscrowWaiter(f.Farm())
+	send := f.fittingStakes(ctx, &next.fitter, t, func() (*gavelv1.Receipt, error) {
+		return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
+	})
 	for {
-		t, pool, err := nextTerms(ended, info)
+		now, err := f.FarmMillis(ctx) // a wait may have been long
 		if err != nil {
 			return id, err
 		}
-		receipt, err := f.submit(ctx, t, pool, func() (*gavelv1.Receipt, error) {
-			return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
-		})
-		if err == nil {
+		const step = buildterms.DeadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
+		t.DeadlineMillis = ended.SettledMillis + max(0, now-ended.SettledMillis)/step*step + buildterms.DeadlineMillis
+		receipt, err := f.submit(ctx, t, next.pool, send)
+		switch {
+		case err == nil:
 			return [32]byte(receipt.Subject), nil
-		}
-		if !lacksFunds(err) || !waiter.await(ctx, t.Budget+t.Priority) {
+		case !lacksFunds(err):
 			return id, err
-		}
-		if info.FarmMillis, err = f.FarmMillis(ctx); err != nil {
+		case waiter.await(ctx, t.Budget+t.Priority):
+		case !next.fitter.toCredits(t, waiter.funds.available+waiter.funds.held):
 			return id, err
 		}
 	}
 }
 
-// nextTerms returns the terms and the pool for a build that replaces one that was interrupted, or stopped for running
-// too long. The replacement of a stopped build gets more time.
+// nextTry is the build that replaces one that was interrupted, or stopped for running too long.
+type nextTry struct {
+	ended  *gavelv1.Build
+	info   *gavelv1.InfoResponse
+	pool   *gavelv1.Pool
+	terms  *build.Terms // with the deadline of the ended build
+	fitter fitter
+}
+
+func newNextTry(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*nextTry, error) {
+	pool, err := buildterms.ChoosePool(info.Pools, ended.Pool)
+	if err != nil {
+		return nil, err
+	}
+	n := &nextTry{ended: ended, info: info, pool: pool}
+	n.fitter = fitter{pool: buildsize.Rules(pool), derive: n.termsUnder}
+	n.terms, err = n.termsUnder(fit{})
+	return n, err
+}
+
+// termsUnder returns the terms of the next try within a fit. The replacement of a stopped build gets more time.
 //
 // If the ended build's budget is above the minimum, and is neither the default nor the amount that its value at risk calls for, the user
-// must have set it. A user's budget limits all tries together, so nextTerms subtracts the ended build's cost from it.
-func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
+// must have set it. A user's budget limits all tries together, so the ended build's cost is subtracted from it.
+func (n *nextTry) termsUnder(x fit) (*build.Terms, error) {
 	t := new(build.Terms)
-	if err := wire.Decode(ended.Terms, t); err != nil {
-		return nil, nil, fmt.Errorf("reading the terms of build %x: %w", ended.Id, err)
+	if err := wire.Decode(n.ended.Terms, t); err != nil {
+		return nil, fmt.Errorf("reading the terms of build %x: %w", n.ended.Id, err)
 	}
-	pool, err := buildterms.ChoosePool(info.Pools, t.Pool)
-	if err != nil {
-		return nil, nil, err
+	if build.Rules(n.info.Rules).Has(build.RuleTries) {
+		t.Replaces = build.ID(n.ended.Id)
 	}
-	rules, cost := buildsize.Rules(pool), display.Cost(ended)-escrow.Credits(ended.PriorityCharge)
-	if ended.Status == buildsize.Stopped {
-		caps := buildsize.CapsOf(t, rules)
-		if caps.Budget != nil {
-			*caps.Budget -= cost
+	rules := n.fitter.pool
+	fees := buildsize.Params(n.info)
+	cost := display.Cost(n.ended) - escrow.Credits(n.ended.PriorityCharge)
+	e := buildsize.After(n.ended.LimitMillis)
+	if n.ended.Status != buildsize.Stopped {
+		same := *t
+		if t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() && t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(n.pool.SpotRate)) {
+			same.Budget -= cost
 		}
-		if err := buildsize.Declare(t, rules, t.Size, buildsize.After(ended.LimitMillis), caps); err != nil {
-			return nil, nil, buildterms.TooLowError{Err: err}
+		if !buildsize.LimitFollowsPrice(rules) || x == (fit{}) && same.Budget >= rules.LeastBudget(fees, t) {
+			return &same, nil
 		}
-		caps.Mark(t, rules)
-		buildterms.CoverRisk(t, caps)
-	} else if fees := buildsize.Params(info); t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() &&
-		t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(pool.SpotRate)) {
-		t.Budget -= cost
+		e = buildsize.Estimate{Millis: t.Size.Millis, Guess: t.SamplePPM == draw.PPM} // what is left buys a shorter limit
 	}
-	if build.Rules(info.Rules).Has(build.RuleTries) {
-		t.Replaces = build.ID(ended.Id)
+	e.AtMost = x.declaredMillis
+	caps := buildsize.CapsOf(t, fees, rules)
+	if caps.Budget != nil {
+		*caps.Budget -= cost
 	}
-	const step = buildterms.DeadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
-	t.DeadlineMillis = ended.SettledMillis + max(0, info.FarmMillis-ended.SettledMillis)/step*step + buildterms.DeadlineMillis
-	return t, pool, nil
+	caps.Budget = x.limitBudget(caps.Budget)
+	if err := buildsize.Declare(t, fees, rules, t.Size, e, caps); err != nil {
+		return nil, buildterms.TooLowError{Err: err}
+	}
+	caps.Mark(t, fees, rules)
+	buildterms.CoverRisk(t, caps)
+	return t, nil
 }

@@ -15,7 +15,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A request may need several tries, for example because a rate pool stops the first. Each try is a build with an id of its own,
+// A request may need several tries, for example because its pool stops the first. Each try is a build with an id of its own,
 // and any of these ids stands for the whole request.
 
 // LastTry returns the id of the newest try of the request to which a build belongs. That is the build's own id unless it

@@ -80,6 +80,16 @@ func (s *Purposes) Get(ctx context.Context, ids ...build.ID) (map[build.ID]Purch
 	return found, errors.Join(unfetched, err)
 }
 
+// Here returns a build's purchase, if this machine has its row and can read it. It asks no other coordinator.
+func (s *Purposes) Here(id build.ID) (p Purchase, ok bool) {
+	found := map[build.ID]Purchase{}
+	if s != nil {
+		_, _ = s.readHere([]build.ID{id}, found) // an unreadable row counts as absent
+	}
+	p, ok = found[id]
+	return p, ok
+}
+
 // readHere adds this machine's rows to found, and returns the keys of the absent or damaged ones.
 func (s *Purposes) readHere(ids []build.ID, found map[build.ID]Purchase) (lacking []string, _ error) {
 	for _, id := range ids {

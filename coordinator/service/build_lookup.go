@@ -143,7 +143,7 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 		limit = min(limit, int(in.Own))
 	}
 	if len(in.Command) > 0 {
-		return s.earlierBuilds(ctx, in.Command, limit)
+		return s.earlierBuilds(ctx, in.Command, in.Project, limit)
 	}
 	out := &gavelv1.ListBuildsResponse{}
 	index, _ := s.FSM.Applied()

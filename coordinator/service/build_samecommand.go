@@ -27,8 +27,8 @@ type candidate struct {
 
 // earlierBuilds lists the caller's decided builds of one command, newest first. A CI job has a new account each
 // time, so a job's list also includes the builds of other jobs, except builds whose commands are withheld from the
-// public.
-func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gavelv1.ListBuildsResponse, error) {
+// public. Unless project is nil, the list has only the builds of that project.
+func (s *Server) earlierBuilds(ctx context.Context, key []byte, project *string, limit int) (*gavelv1.ListBuildsResponse, error) {
 	caller, leave, err := s.admit(ctx, s.pending)
 	if err != nil {
 		return nil, err
@@ -42,14 +42,20 @@ func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gav
 		return nil, err
 	}
 	var all []candidate
-	s.FSM.Read(func(st *raftfsm.State) { all = candidates(st, caller) })
+	payer := caller
+	s.FSM.Read(func(st *raftfsm.State) {
+		all = candidates(st, caller)
+		if job, ok := st.Job(caller); ok {
+			payer = job.Payer
+		}
+	})
 	out, reads := &gavelv1.ListBuildsResponse{}, 0
 	for _, c := range all {
 		known, ok := s.Blobs.commands.Get(c.action)
 		if !ok && reads < maxCommandsRead {
 			known, reads = s.Blobs.commandOf(ctx, c.action), reads+1
 		}
-		if known.key != wanted || known.withheld && !c.own {
+		if known.key != wanted || known.withheld && !c.own || project != nil && !s.boughtFor(c.id, payer, *project) {
 			continue
 		}
 		s.FSM.Read(func(st *raftfsm.State) {
@@ -62,6 +68,13 @@ func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gav
 		}
 	}
 	return out, nil
+}
+
+// boughtFor reports whether a payer has bought a build for a project. It never matches the project of another payer,
+// whose names are private.
+func (s *Server) boughtFor(id, payer build.ID, project string) bool {
+	purchase, named := s.Purposes.Here(id)
+	return purchase.Project == project && (!named || purchase.Payer == payer)
 }
 
 // candidates returns the builds that may belong to an account's history, newest first. For a CI job these include
@@ -102,7 +115,7 @@ func (b *Blobs) commandOf(ctx context.Context, d cas.Digest) (c command) {
 }
 
 // checkSize refuses terms whose size contradicts their action.
-func (b *Blobs) checkSize(ctx context.Context, t *build.Terms, a *action.Action, lane build.Lane) build.Outcome {
+func (b *Blobs) checkSize(ctx context.Context, t *build.Terms, a *action.Action, pool *build.Pool) build.Outcome {
 	var rows []*action.Action
 	var err error
 	if t.Size.Declared() && a.Rows() > 0 {
@@ -111,7 +124,7 @@ func (b *Blobs) checkSize(ctx context.Context, t *build.Terms, a *action.Action,
 	if err != nil {
 		return build.Refuse(build.CodeRefused, "the build's inputs cannot be used: %v", err)
 	}
-	if err := buildsize.Check(t.Size, a, rows, lane); err != nil {
+	if err := buildsize.Check(t.Size, a, rows, pool); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	return build.Outcome{}

@@ -38,11 +38,11 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		return build.Outcome{}, err
 	}
 	var judged raftfsm.Submission
-	var lane build.Lane
+	pool := new(build.Pool)
 	requester := m.Sender
 	s.FSM.Read(func(st *raftfsm.State) {
-		if pool, ok := st.Pool(p.Terms.Pool); ok {
-			lane = pool.Lane
+		if named, ok := st.Pool(p.Terms.Pool); ok {
+			pool = named
 		}
 		if m.Type == build.TypeSubmit {
 			judged = st.Submission(m.Sender, m.Request, &p.Terms)
@@ -91,10 +91,10 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if out := s.Blobs.checkOnce(ctx, &p.Terms, a); out.Code != build.Done {
 		return out, nil
 	}
-	if out := s.Blobs.checkSize(ctx, &p.Terms, a, lane); out.Code != build.Done {
+	if out := s.Blobs.checkSize(ctx, &p.Terms, a, pool); out.Code != build.Done {
 		return out, nil
 	}
-	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
+	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), pool.Lane), nil
 }
 
 // ErrRefuted means that a result was refuted, so no cache may serve it.

@@ -189,19 +189,10 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	return out
 }
 
-// addSize tells a worker, in its assignment, how large the requester has declared the build to be. In a rate pool,
-// which charges by the core-second, it adds the declared size and the time limit. For the winner of an auction it adds
-// only the declared duration.
+// addSize tells a worker the declared size and the time limit of its run, if the build's pool pays by time.
 func addSize(st *raftfsm.State, l *raftfsm.Lease, out *gavelv1.Lease) {
-	b, ok := st.Build(l.Build)
-	if !ok {
-		return
-	}
-	switch pool, _ := st.Pool(b.Terms.Pool); {
-	case pool.Lane == build.LaneRate:
-		out.Size, out.LimitMillis = declaredSize(b.Terms.Size), pool.LimitMillis(&b.Terms)
-	case l.Builder && len(b.Bids) > 0:
-		out.DeclaredMillis = b.Terms.Size.Millis
+	if b, ok := st.Build(l.Build); ok && st.PoolOf(b).PaysByTime() {
+		out.Size, out.LimitMillis = declaredSize(l.Size), l.LimitMillis
 	}
 }
 
@@ -219,7 +210,12 @@ func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 		Reserve: int64(a.Reserve), Bond: int64(a.Bond), OpenedMillis: a.OpenedAt, EndsMillis: a.EndsAt, Committed: a.Committed, SandboxProfile: a.Profile.String(),
 	}
 	if b, ok := st.Build(a.Build); ok {
-		out.Size, out.Rules, out.Account = declaredSize(b.Terms.Size), uint32(b.Rules), idBytes(b.Requester)
+		size := b.Terms.Size
+		out.Size = declaredSize(size)
+		out.Rules = uint32(b.Rules)
+		if pool := st.PoolOf(b); pool.PaysByTime() {
+			out.Work = pool.Rate.Work(size, size.Millis)
+		}
 	}
 	for _, step := range a.Value.Steps {
 		out.Value = append(out.Value, &gavelv1.ValueStep{FromMillis: int64(step.StartMillis), Value: int64(step.Value)})

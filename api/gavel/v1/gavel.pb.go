@@ -1822,11 +1822,13 @@ type Build struct {
 	Size               *Size          `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                                 // if the terms declare one
 	LimitMillis        int64          `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`               // after which a run is stopped
 	Waiting            *Waiting       `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                           // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
-	Rate               int64          `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                                // in a rate pool: what the builder earns for a core-second; after the award
-	ValidatorRate      int64          `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`         // in a rate pool: what every other run earns for a core-second
-	FixedMillis        int64          `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`               // in a rate pool: paid for each run beside its time
-	PaidCpuMillis      int64          `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`       // in a rate pool: for how many thousandths of a core each run is paid
-	Terms              []byte         `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                               // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
+	Rate               int64          `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                                // if the pool pays by time: what the builder earns for a core-second; after the award
+	ValidatorRate      int64          `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`         // if the pool pays by time: what every other run earns for a core-second
+	FixedMillis        int64          `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`               // if the pool pays by time: paid for each run beside its time
+	PaidCpuMillis      int64          `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`       // if the pool pays by time: for how many thousandths of a core each run is paid
+	ForgoneRate        int64          `protobuf:"varint,1290,opt,name=forgone_rate,json=forgoneRate,proto3" json:"forgone_rate,omitempty"`              // the part of rate that pays for the validations which the builder gives up; the rest is the second price
+	FlatPay            int64          `protobuf:"varint,1291,opt,name=flat_pay,json=flatPay,proto3" json:"flat_pay,omitempty"`                          // the builder's pay beside its rate: for speed in a score auction, or below 0 if it pays for the work
+	Terms              []byte         `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                               // canonical build.Terms, if status is "stopped": its pool ended it before its timeout
 	Scoring            *Scoring       `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                           // of an auction that is not one for the second price
 	BeganWallMillis    int64          `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
 	Rows               uint32         `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
@@ -2436,6 +2438,20 @@ func (x *Build) GetPaidCpuMillis() int64 {
 	return 0
 }
 
+func (x *Build) GetForgoneRate() int64 {
+	if x != nil {
+		return x.ForgoneRate
+	}
+	return 0
+}
+
+func (x *Build) GetFlatPay() int64 {
+	if x != nil {
+		return x.FlatPay
+	}
+	return 0
+}
+
 func (x *Build) GetTerms() []byte {
 	if x != nil {
 		return x.Terms
@@ -2971,7 +2987,7 @@ type Attempt struct {
 	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
 	Undrawn         bool                   `protobuf:"varint,80,opt,name=undrawn,proto3" json:"undrawn,omitempty"`                                     // the terms named this builder, because it had given direct answers
 	WorkedMillis    int64                  `protobuf:"varint,150,opt,name=worked_millis,json=workedMillis,proto3" json:"worked_millis,omitempty"`      // how long it says that its run took; after the verdict
-	PaidMillis      int64                  `protobuf:"varint,151,opt,name=paid_millis,json=paidMillis,proto3" json:"paid_millis,omitempty"`            // in a rate pool: the time by which it is paid; after the verdict
+	PaidMillis      int64                  `protobuf:"varint,151,opt,name=paid_millis,json=paidMillis,proto3" json:"paid_millis,omitempty"`            // if the pool pays by time: the time by which it is paid; after the verdict
 	GaveUp          string                 `protobuf:"bytes,500,opt,name=gave_up,json=gaveUp,proto3" json:"gave_up,omitempty"`                         // why, in its worker's own words; only for the requester and the admin, and not in lists
 	CpuMillis       uint32                 `protobuf:"varint,790,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`               // the processors that its worker states now, in thousandths; 0 if unknown. It decides nothing
 	Log             []byte                 `protobuf:"bytes,1020,opt,name=log,proto3" json:"log,omitempty"`                                            // the id of its log, if the farm asks for the run's log and reports because results differ
@@ -3307,6 +3323,7 @@ type ListBuildsRequest struct {
 	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	Skip          uint32                 `protobuf:"varint,2,opt,name=skip,proto3" json:"skip,omitempty"`                    // leaves out that many of the newest
 	Command       []byte                 `protobuf:"bytes,160,opt,name=command,proto3" json:"command,omitempty"`             // unless empty: only the caller's decided builds of the command with this key, and skip is ignored
+	Project       *string                `protobuf:"bytes,1290,opt,name=project,proto3,oneof" json:"project,omitempty"`      // with command: only builds that the caller has bought for this project, or for none if it is empty
 	SoldIn        string                 `protobuf:"bytes,161,opt,name=sold_in,json=soldIn,proto3" json:"sold_in,omitempty"` // unless empty: only builds of this pool whose builder was paid
 	Own           uint32                 `protobuf:"varint,1170,opt,name=own,proto3" json:"own,omitempty"`                   // unless 0: at most so many, and only builds that the caller requested or works on; earlier releases ignore it
 	unknownFields protoimpl.UnknownFields
@@ -3362,6 +3379,13 @@ func (x *ListBuildsRequest) GetCommand() []byte {
 		return x.Command
 	}
 	return nil
+}
+
+func (x *ListBuildsRequest) GetProject() string {
+	if x != nil && x.Project != nil {
+		return *x.Project
+	}
+	return ""
 }
 
 func (x *ListBuildsRequest) GetSoldIn() string {
@@ -6278,8 +6302,8 @@ type Auction struct {
 	Value          []*ValueStep           `protobuf:"bytes,13,rep,name=value,proto3" json:"value,omitempty"`
 	Size           *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                           // if the terms declare one
 	Rules          uint32                 `protobuf:"varint,170,opt,name=rules,proto3" json:"rules,omitempty"`                                        // of the market, that the build was submitted under
-	Account        []byte                 `protobuf:"bytes,171,opt,name=account,proto3" json:"account,omitempty"`                                     // whose build it is
 	SandboxProfile string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // as in Lease
+	Work           int64                  `protobuf:"varint,1290,opt,name=work,proto3" json:"work,omitempty"`                                         // if the pool pays by time: the millionths of a core-second that a bid is the price of
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6419,18 +6443,18 @@ func (x *Auction) GetRules() uint32 {
 	return 0
 }
 
-func (x *Auction) GetAccount() []byte {
-	if x != nil {
-		return x.Account
-	}
-	return nil
-}
-
 func (x *Auction) GetSandboxProfile() string {
 	if x != nil {
 		return x.SandboxProfile
 	}
 	return ""
+}
+
+func (x *Auction) GetWork() int64 {
+	if x != nil {
+		return x.Work
+	}
+	return 0
 }
 
 type ValueStep struct {
@@ -6497,28 +6521,27 @@ type Lease struct {
 	Started          bool                   `protobuf:"varint,8,opt,name=started,proto3" json:"started,omitempty"`
 	LeaseUntilMillis int64                  `protobuf:"varint,9,opt,name=lease_until_millis,json=leaseUntilMillis,proto3" json:"lease_until_millis,omitempty"`
 	BoundMillis      int64                  `protobuf:"varint,10,opt,name=bound_millis,json=boundMillis,proto3" json:"bound_millis,omitempty"`
-	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                          // a recheck: build afresh, do not answer from memory
-	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`           // renew well within this
-	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                            // build.Dimensions to build once more in, 0 for none
-	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                            // of a recheck: how often to build at most, until a result differs from the worker's first
-	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                          // of the market, that the build was submitted under: they decide the form of its statement
-	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                                       // whose build it is: only builds of one account may share a sandbox
-	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                          // deliver the result early, after the commitment
-	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                                        // to whose members the opening is sealed: 0 is the genesis
-	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                                    // the result must not be offered for another build
-	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                                    // a rebuild that waits for idle time: it needs no heartbeat and no start
-	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                                    // the worker has run the shift's rows already, for direct answers: take their results
-	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                             // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
-	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"`         // the builder of a shift may leave out rows that hit a limit
-	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                          // X25519, to encrypt the streams of an annex to; empty in a private pool
-	Warm             []string               `protobuf:"bytes,340,rep,name=warm,proto3" json:"warm,omitempty"`                                            // directories below the home that the worker may keep; a recheck removes them instead
-	WarmOwner        []byte                 `protobuf:"bytes,341,opt,name=warm_owner,json=warmOwner,proto3" json:"warm_owner,omitempty"`                 // for whom they are kept: the account, or the rule of a CI job
-	Salts            bool                   `protobuf:"varint,200,opt,name=salts,proto3" json:"salts,omitempty"`                                         // the opening needs a salted digest of the outputs
-	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                            // in a rate pool: the cores and memory that the run may use
-	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
-	DeclaredMillis   int64                  `protobuf:"varint,170,opt,name=declared_millis,json=declaredMillis,proto3" json:"declared_millis,omitempty"` // for the winner of an auction: the time that the terms declare, if any
-	LogBytes         int64                  `protobuf:"varint,470,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`                   // unless 0, how much the farm keeps of what the command prints: send the beginning and the end
-	SandboxProfile   string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`  // under which the command must run; empty for a build under rules up to 10
+	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                         // a recheck: build afresh, do not answer from memory
+	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`          // renew well within this
+	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                           // build.Dimensions to build once more in, 0 for none
+	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                           // of a recheck: how often to build at most, until a result differs from the worker's first
+	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                         // of the market, that the build was submitted under: they decide the form of its statement
+	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                                      // whose build it is: only builds of one account may share a sandbox
+	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                         // deliver the result early, after the commitment
+	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                                       // to whose members the opening is sealed: 0 is the genesis
+	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                                   // the result must not be offered for another build
+	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                                   // a rebuild that waits for idle time: it needs no heartbeat and no start
+	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                                   // the worker has run the shift's rows already, for direct answers: take their results
+	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                            // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
+	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"`        // the builder of a shift may leave out rows that hit a limit
+	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                         // X25519, to encrypt the streams of an annex to; empty in a private pool
+	Warm             []string               `protobuf:"bytes,340,rep,name=warm,proto3" json:"warm,omitempty"`                                           // directories below the home that the worker may keep; a recheck removes them instead
+	WarmOwner        []byte                 `protobuf:"bytes,341,opt,name=warm_owner,json=warmOwner,proto3" json:"warm_owner,omitempty"`                // for whom they are kept: the account, or the rule of a CI job
+	Salts            bool                   `protobuf:"varint,200,opt,name=salts,proto3" json:"salts,omitempty"`                                        // the opening needs a salted digest of the outputs
+	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                           // if the pool pays by time: the cores and memory that the run may use
+	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`         // unless 0, the run is stopped after this time, before its action's timeout
+	LogBytes         int64                  `protobuf:"varint,470,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`                  // unless 0, how much the farm keeps of what the command prints: send the beginning and the end
+	SandboxProfile   string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // under which the command must run; empty for a build under rules up to 10
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -6752,13 +6775,6 @@ func (x *Lease) GetSize() *Size {
 func (x *Lease) GetLimitMillis() int64 {
 	if x != nil {
 		return x.LimitMillis
-	}
-	return 0
-}
-
-func (x *Lease) GetDeclaredMillis() int64 {
-	if x != nil {
-		return x.DeclaredMillis
 	}
 	return 0
 }
@@ -9080,7 +9096,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xde\x16\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\x9e\x17\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1b\n" +
 	"\breplaces\x18\xf5\b \x01(\fR\breplaces\x12 \n" +
@@ -9174,7 +9190,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\x12&\n" +
 	"\x0evalidator_rate\x18\xa0\x01 \x01(\x03R\rvalidatorRate\x12\"\n" +
 	"\ffixed_millis\x18\xa1\x01 \x01(\x03R\vfixedMillis\x12'\n" +
-	"\x0fpaid_cpu_millis\x18\xa2\x01 \x01(\x03R\rpaidCpuMillis\x12\x15\n" +
+	"\x0fpaid_cpu_millis\x18\xa2\x01 \x01(\x03R\rpaidCpuMillis\x12\"\n" +
+	"\fforgone_rate\x18\x8a\n" +
+	" \x01(\x03R\vforgoneRate\x12\x1a\n" +
+	"\bflat_pay\x18\x8b\n" +
+	" \x01(\x03R\aflatPay\x12\x15\n" +
 	"\x05terms\x18\xa3\x01 \x01(\fR\x05terms\x12,\n" +
 	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\x12+\n" +
 	"\x11began_wall_millis\x18\xf2\x02 \x01(\x03R\x0fbeganWallMillis\x12\x13\n" +
@@ -9265,13 +9285,17 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
-	"\x06amount\x18\x05 \x01(\x03R\x06amount\"\x85\x01\n" +
+	"\x06amount\x18\x05 \x01(\x03R\x06amount\"\xb1\x01\n" +
 	"\x11ListBuildsRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04skip\x18\x02 \x01(\rR\x04skip\x12\x19\n" +
-	"\acommand\x18\xa0\x01 \x01(\fR\acommand\x12\x18\n" +
+	"\acommand\x18\xa0\x01 \x01(\fR\acommand\x12\x1e\n" +
+	"\aproject\x18\x8a\n" +
+	" \x01(\tH\x00R\aproject\x88\x01\x01\x12\x18\n" +
 	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\x12\x11\n" +
-	"\x03own\x18\x92\t \x01(\rR\x03own\"=\n" +
+	"\x03own\x18\x92\t \x01(\rR\x03ownB\n" +
+	"\n" +
+	"\b_project\"=\n" +
 	"\x12ListBuildsResponse\x12'\n" +
 	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"2\n" +
 	"\x0fAccountsRequest\x12\x1f\n" +
@@ -9554,7 +9578,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\x12\x13\n" +
 	"\x04rate\x18\xaa\x01 \x01(\bR\x04rate\x12 \n" +
 	"\bstanding\x18\xab\x01 \x01(\x03H\x00R\bstanding\x88\x01\x01B\v\n" +
-	"\t_standing\"\xa3\x04\n" +
+	"\t_standing\"\xa5\x04\n" +
 	"\aAuction\x12\x18\n" +
 	"\aauction\x18\x01 \x01(\fR\aauction\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -9573,13 +9597,14 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tcommitted\x18\f \x01(\bR\tcommitted\x12)\n" +
 	"\x05value\x18\r \x03(\v2\x13.gavel.v1.ValueStepR\x05value\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\x15\n" +
-	"\x05rules\x18\xaa\x01 \x01(\rR\x05rules\x12\x19\n" +
-	"\aaccount\x18\xab\x01 \x01(\fR\aaccount\x12(\n" +
-	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"B\n" +
+	"\x05rules\x18\xaa\x01 \x01(\rR\x05rules\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12\x13\n" +
+	"\x04work\x18\x8a\n" +
+	" \x01(\x03R\x04workJ\x06\b\xab\x01\x10\xac\x01\"B\n" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xa0\a\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xfe\x06\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -9611,10 +9636,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"warm_owner\x18\xd5\x02 \x01(\fR\twarmOwner\x12\x15\n" +
 	"\x05salts\x18\xc8\x01 \x01(\bR\x05salts\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
-	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +
-	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\x12\x1c\n" +
+	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12\x1c\n" +
 	"\tlog_bytes\x18\xd6\x03 \x01(\x03R\blogBytes\x12(\n" +
-	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"\x8b\x01\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfileJ\x06\b\xaa\x01\x10\xab\x01\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -10078,6 +10102,7 @@ func file_gavel_v1_gavel_proto_init() {
 	}
 	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_gavel_proto_msgTypes[29].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[32].OneofWrappers = []any{}
 	file_gavel_v1_gavel_proto_msgTypes[64].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -102,7 +102,8 @@ func (f *SubmitFlags) misplacedVary(args []string, dash int) error {
 }
 
 // purposeOf returns the project and commit of an order, for the account's statement. They are those of --source, or else
-// those that gavel run would name in the order's directory. A directory outside a project and a repository has neither.
+// those that gavel run would name in the order's directory. A directory outside a project and a repository is a project
+// of its own name, so that its run times are not taken for those of another directory.
 func purposeOf(ctx context.Context, o *client.Order) api.Purpose {
 	if repository, commit, err := attest.ParseSource(o.Action.Source); err == nil {
 		return api.Purpose{Project: display.ProjectOf(repository), Commit: commit}
@@ -111,9 +112,12 @@ func purposeOf(ctx context.Context, o *client.Order) api.Purpose {
 	if file, err := jobfile.Find(o.Dir); err == nil {
 		top = jobfile.Top(file)
 	}
-	abs, err := filepath.Abs(top)
-	if top == "" || err != nil {
+	abs, err := filepath.Abs(cmp.Or(top, o.Dir))
+	if err != nil {
 		return api.Purpose{}
+	}
+	if top == "" {
+		return api.Purpose{Project: filepath.Base(abs)}
 	}
 	head := gitcheckout.ReadHead(ctx, abs)
 	return api.Purpose{Project: cmp.Or(head.Repository, filepath.Base(abs)), Commit: head.Commit}

@@ -10,7 +10,7 @@ import (
 )
 
 // Stopped is the status of a build that was ended before its own timeout, because it ran far longer than declared. Only
-// a rate pool (a pool that pays workers by run time) stops builds in this way.
+// a pool that pays by time stops builds in this way.
 const Stopped = "stopped"
 
 // runsCounted is the maximum number of recent runs on which an estimate is based.

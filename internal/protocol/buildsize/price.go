@@ -19,8 +19,8 @@ type credits = escrow.Credits
 // FlatPrice is the default maximum price of a build in a pool that pays a price for each build, and not by run time.
 const FlatPrice = 10 * escrow.One
 
-// FirstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
-// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
+// FirstGuess is the run time that is declared for a command with no earlier builds, unless FirstBuild gives another. The
+// value is generous, because a pool that pays by time stops a build that runs far longer than declared.
 const FirstGuess = time.Minute
 
 // DefaultRate is the price of a core-second of a worker whose owner has chosen none. It is three quarters of the
@@ -46,6 +46,18 @@ type Estimate struct {
 	Guess bool
 	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
 	Outran int64
+	// AtMost, unless 0, is the longest time to declare in a spot pool, because the sellers lack the stake for a longer one.
+	// It counts only if validators rebuild every result, so that all runs are still paid for their measured time.
+	AtMost int64
+}
+
+// FirstBuild returns the estimate for a command with no earlier builds. In a spot pool that pays by time, it makes the
+// timeout the run's limit, so that the command runs only once.
+func FirstBuild(pool *build.Pool, timeoutMillis int64) Estimate {
+	if !LimitFollowsPrice(pool) {
+		return Estimate{Millis: FirstGuess.Milliseconds(), Guess: true}
+	}
+	return Estimate{Millis: declaredFor(pool, timeoutMillis), Guess: true}
 }
 
 // After returns the estimate for retrying a build that was stopped after millis milliseconds: a guess of twice that
@@ -62,16 +74,17 @@ func forBidders(guess Estimate, s build.Size) Estimate {
 // Declare writes a build's size into the terms t: the cores and memory from s, and the run time from e.
 //
 // In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size
-// needs. It returns an error if these exceed the user's limits, the argument `caps`.
-func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
+// needs. If these exceed the user's limits in caps, a spot pool's runs get a shorter time limit. Declare returns an error
+// if that is too short for the build, or if the pool is a rate pool.
+func Declare(t *build.Terms, farm *build.Params, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
 	if pool.Lane != build.LaneHouse { // a private pool has no bids, and leaves out no machine for the default memory
 		s = withDefaultMemory(s, pool)
-		if e.Guess && pool.Lane != build.LaneRate {
+		if e.Guess && !pool.PaysByTime() {
 			e = forBidders(e, s)
 		}
 	}
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
-	if pool.Lane != build.LaneRate {
+	if !pool.PaysByTime() {
 		t.Size = s
 		return nil
 	}
@@ -80,9 +93,12 @@ func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Ca
 	} else if e.Outran > 0 && pool.Rate.Multiple > 1 { // nobody runs it again, so it declares only what is certain
 		s.Millis = min(e.Outran, t.TimeoutMillis)
 	}
-	for t.Size = s; ; {
-		t.Reserve = pool.Rate.Most(t)
-		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+	t.Size = s
+	if LimitFollowsPrice(pool) {
+		return priceAuction(t, farm, pool, e, caps)
+	}
+	for {
+		setPrice(t, farm, pool, pool.Rate.Most(t))
 		err := caps.check(t, pool)
 		if err == nil || e.Outran == 0 {
 			return err
@@ -94,12 +110,19 @@ func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Ca
 	}
 }
 
+// setPrice sets the maximum price of terms, and the least budget that goes with it.
+func setPrice(t *build.Terms, farm *build.Params, pool *build.Pool, price credits) {
+	t.Reserve = price
+	t.Value = auction.Constant(price)
+	t.Budget = pool.LeastBudget(farm, t)
+}
+
 // withDefaultMemory fills in the default memory limit if s names no memory, so that the pool leaves out smaller machines.
-// It leaves s unchanged in a rate pool that would charge more cores for that memory.
+// It leaves s unchanged in a pool that would charge more cores for that memory.
 func withDefaultMemory(s build.Size, pool *build.Pool) build.Size {
 	filled := s
 	filled.MemoryBytes = cmp.Or(s.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes))
-	if pool.Lane == build.LaneRate && pool.Rate.PaidCPUMillis(filled) > pool.Rate.PaidCPUMillis(s) {
+	if pool.PaysByTime() && pool.Rate.PaidCPUMillis(filled) > pool.Rate.PaidCPUMillis(s) {
 		return s
 	}
 	return filled
@@ -119,15 +142,19 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 // Mark writes the user's limits on price and budget into the terms t, after Declare has priced them. CapsOf can later
 // recover the limits from the farm's record of the build.
 //
-// Without a limit, the terms hold the lowest possible amount. So a limit that equals this amount is stored one
-// micro-credit higher, to tell the two cases apart. No build can cost that extra micro-credit.
-func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
+// Without a limit, the terms hold the lowest possible amount. So a rate pool stores a limit that equals this amount one
+// micro-credit higher, to tell the two cases apart. No build can cost that extra micro-credit there.
+func (c Caps) Mark(t *build.Terms, farm *build.Params, pool *build.Pool) {
+	if LimitFollowsPrice(pool) {
+		c.markAuction(t, farm, pool)
+		return
+	}
 	if c.Price != nil {
-		t.Reserve = max(*c.Price, t.Reserve+1)
+		price := max(*c.Price, t.Reserve+1)
 		if c.Budget != nil { // the least budget includes the maximum price
-			t.Reserve = max(pool.Rate.Most(t)+1, min(t.Reserve, *c.Budget-(t.Budget-pool.Rate.Most(t))))
+			price = max(pool.Rate.Most(t)+1, min(price, *c.Budget-(t.Budget-pool.Rate.Most(t))))
 		}
-		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+		setPrice(t, farm, pool, price)
 	}
 	if c.Budget != nil {
 		t.Budget = max(*c.Budget, t.Budget+1)
@@ -137,11 +164,11 @@ func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 // CapsOf recovers the user's limits on price and budget from the terms of a build, in a pool that pays by run time.
 // Without a limit, these amounts follow from the build's declared size and its value at risk. So any other amount must
 // be the user's limit.
-func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
+func CapsOf(t *build.Terms, farm *build.Params, pool *build.Pool) (c Caps) {
 	if t.Reserve != pool.Rate.Most(t) {
 		c.Price = new(t.Reserve)
 	}
-	if least := pool.LeastBudget(new(build.Params), t); t.Budget != least && t.Budget != max(least, t.RiskBudget()) {
+	if least := pool.LeastBudget(farm, t); t.Budget != least && t.Budget != max(least, t.RiskBudget()) {
 		c.Budget = new(t.Budget)
 	}
 	return c

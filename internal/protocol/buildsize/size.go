@@ -1,6 +1,6 @@
 // Package buildsize helps a requester declare a build's size: its cores, memory and run time. It derives the size from the
-// action and from earlier builds, and computes the resulting price and budget in a rate pool. It never calls a farm and
-// has no state. A size is part of a build's terms only, so it never changes an action's digest.
+// action and from earlier builds, and computes the resulting price and budget in a pool that pays by time. It never calls a
+// farm and has no state. A size is part of a build's terms only, so it never changes an action's digest.
 package buildsize
 
 import (
@@ -53,7 +53,7 @@ func Of(a *action.Action, rows []*action.Action) build.Size {
 // Check returns an error if the size s, as declared in a build's terms, contradicts the limits in the build's action.
 // In a pool that pays by run time, a run gets only the declared cores and memory. A smaller size could therefore change
 // the action's result, although the action's digest stays the same.
-func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lane) error {
+func Check(s build.Size, a *action.Action, rows []*action.Action, pool *build.Pool) error {
 	want, cores := Of(a, rows), a.Limits.CPUMillis != 0
 	for _, r := range rows {
 		cores = cores || r.Limits.CPUMillis != 0
@@ -64,7 +64,7 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 		return fmt.Errorf("the build terms declare %d rows, but the action has %d", s.Rows, want.Rows)
 	case cores && s.CPUMillis != want.CPUMillis:
 		return fmt.Errorf("the build terms declare %d thousandths of a core, but the action has %d", s.CPUMillis, want.CPUMillis)
-	case s.MemoryBytes == 0 && lane != build.LaneRate:
+	case s.MemoryBytes == 0 && !pool.PaysByTime():
 	case want.MemoryBytes == 0 && s.MemoryBytes == uint64(sandbox.DefaultLimits.MemoryBytes):
 	case s.MemoryBytes != want.MemoryBytes:
 		return fmt.Errorf("the build terms declare %d bytes of memory, but the action has %d", s.MemoryBytes, cmp.Or(want.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes)))
@@ -73,7 +73,7 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 }
 
 // DefaultPool chooses the pool for a token whose settings name neither a pool nor a price. It returns the first open
-// pool that pays by run time and has workers. The workers may be the pool's own, or shared with the farm's default
+// rate pool that has workers, because no build waits for an auction there. The workers may be the pool's own, or shared with the farm's default
 // pool. The result "" means the farm's default pool. On a private farm the result is always "", so that actions never
 // go to strangers by default.
 func DefaultPool(pools []*gavelv1.Pool) string {

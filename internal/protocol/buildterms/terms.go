@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// DefaultMaxPrice is the maximum payment to a builder, unless the request sets one.
+	// DefaultMaxPrice is the maximum payment to a builder in a pool with flat prices, unless the request sets one. A
+	// score auction offers at least as much, so that the offer can fall over time.
 	DefaultMaxPrice = buildsize.FlatPrice
 	// DefaultTimeout is the command's time limit, unless the request sets one.
 	DefaultTimeout = 10 * time.Minute
@@ -55,8 +56,8 @@ func (r *Request) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Ter
 	if err != nil {
 		return nil, nil, err
 	}
-	// In a rate pool, do not mark the time as a guess, because the pool would then always rebuild and ignore SamplePPM.
-	e := buildsize.Estimate{Millis: ShortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
+	// In a pool that pays by time, a guess would get validators every time, whatever SamplePPM says.
+	e := buildsize.Estimate{Millis: ShortGuess.Milliseconds(), Guess: !buildsize.Rules(pool).PaysByTime()}
 	t, err := r.InPool(info, pool, r.EstimateOr(e))
 	if t != nil {
 		t.LogKey = logKey
@@ -92,18 +93,24 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 		return nil, refusal.OfOption("warm", err)
 	}
 	t.ValueAtRisk, t.Priority = amountOrZero(r.ValueAtRisk), amountOrZero(r.Priority)
-	rules, caps := buildsize.Rules(pool), buildsize.Caps{Price: r.MaxPrice, Budget: r.Budget}
-	if err := buildsize.Declare(t, rules, buildsize.Of(&r.Action, nil), e, caps); err != nil {
+	rules := buildsize.Rules(pool)
+	farm := buildsize.Params(info)
+	caps := buildsize.Caps{Price: r.MaxPrice, Budget: r.Budget}
+	if err := buildsize.Declare(t, farm, rules, buildsize.Of(&r.Action, nil), e, caps); err != nil {
 		return nil, refusal.Because(TooLowError{Err: err})
+	}
+	if rules.PaysByTime() {
+		if r.WorthPerMinute != nil && caps.Price == nil && t.Reserve < DefaultMaxPrice {
+			caps.Price = new(DefaultMaxPrice)
+		}
+		caps.Mark(t, farm, rules)
+		CoverRisk(t, caps)
+		return t, r.setValueOfSpeed(t, pool)
 	}
 	if r.WorthPerMinute != nil && e.Guess && t.Size.Need() == (build.Need{}) {
 		t.Size = build.Size{} // sellers would promise the guessed time, and lose pay if the guess is too short
 	}
-	if rules.Lane == build.LaneRate {
-		caps.Mark(t, rules)
-		CoverRisk(t, caps)
-	}
-	if house || rules.Lane == build.LaneRate {
+	if house {
 		return t, r.setValueOfSpeed(t, pool)
 	}
 	price, err := r.maxPrice(pool)
@@ -111,7 +118,7 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	t.Budget = rules.DefaultBudget(buildsize.Params(info), t, escrow.Credits(pool.SpotRate))
+	t.Budget = rules.DefaultBudget(farm, t, escrow.Credits(pool.SpotRate))
 	if r.Budget != nil {
 		t.Budget = *r.Budget
 	}

@@ -112,9 +112,9 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	switch own := poolNamed(info, from); {
 	case pool.Lane == 0:
 		return nil
-	case own.GetLane() != build.LaneRate.String(): // the order is for a flat-price pool, so its price and budget are the caps
+	case !buildsize.Rules(own).PaysByTime(): // the order is for a flat-price pool, so its price and budget are the caps
 		caps = buildsize.Caps{Price: new(t.Reserve), Budget: new(t.Budget)}
-	case pool.Lane != build.LaneRate && pool.Lane != build.LaneHouse:
+	case !pool.PaysByTime() && pool.Lane != build.LaneHouse:
 		flatTerms(t, pool, buildsize.Params(info), caps)
 	}
 	if o.Total > 0 && (caps.Budget == nil || *caps.Budget > o.Total) {
@@ -122,20 +122,20 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	}
 	t.Size = build.Size{}
 	size := buildsize.Of(a.Action, a.rows)
-	err := buildsize.Declare(t, pool, size, a.expected, caps)
+	err := buildsize.Declare(t, buildsize.Params(info), pool, size, a.expected, caps)
 	if err != nil && a.recalled { // the time may be wrong, and only a run can correct it
-		err = buildsize.Declare(t, pool, size, buildsize.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
+		err = buildsize.Declare(t, buildsize.Params(info), pool, size, buildsize.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
 	}
-	if rate := escrow.Credits(poolNamed(info, t.Pool).SpotRate); rate > 0 {
+	if rate := escrow.Credits(poolNamed(info, t.Pool).SpotRate); rate > 0 && !pool.PaysByTime() {
 		o.coverValidatorsTime(t, pool, buildsize.Params(info), rate)
 	}
 	return nil
 }
 
-// coverValidatorsTime sets the budget in a spot pool. It pays the validators' time as far as the order's limits allow.
+// coverValidatorsTime sets the budget in a spot pool with flat fees. It pays the validators' time as far as the order's limits allow.
 func (o *Order) coverValidatorsTime(t *build.Terms, pool *build.Pool, farm *build.Params, spotRate escrow.Credits) {
 	budget := max(t.Budget, pool.DefaultBudget(farm, t, spotRate))
 	if o.Caps.Budget != nil {
@@ -171,7 +171,7 @@ func (s *liveOrder) limitsOf(a Action) (size build.Size) {
 	if a.Place.Pool != "" {
 		pool = poolNamed(s.lastInfo(), a.Place.Pool)
 	}
-	if pool.GetLane() == build.LaneRate.String() {
+	if buildsize.Rules(pool).PaysByTime() {
 		size = buildsize.Of(a.Action, nil)
 	}
 	return size

@@ -77,8 +77,8 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (tokens.Token, er
 }
 
 // In returns the settings for each build of this order, on the farm that info describes. If the order names no pool,
-// maximum price or budget, the result selects the pool that pays by run time, if the farm has one. An order with
-// --max-price or --budget stays in the default pool, where these flags mean flat amounts for a build.
+// maximum price or budget, the result selects the farm's rate pool, if it has one. An order with --max-price or
+// --budget stays in the default pool, where these limits shorten an action's time and do not refuse it.
 func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 	each := order.Each
 	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {
@@ -99,7 +99,7 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early, TestsOnce: order.TestsOnce}
 	if each.MaxPrice != nil {
 		o.MaxPrice = *each.MaxPrice
-	} else if pool.Lane != build.LaneBatch.String() && pool.Lane != build.LaneRate.String() { // their defaults depend on the action
+	} else if pool.Lane != build.LaneBatch.String() && !buildsize.Rules(pool).PaysByTime() { // their defaults depend on the action
 		o.MaxPrice = t.Reserve
 	}
 	if each.Budget != nil {
@@ -110,7 +110,7 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	if err != nil {
 		return nil, err
 	}
-	if pool.SpotRate > 0 { // the front end lowers the pay for the validators' time to fit the limits
+	if pool.SpotRate > 0 && !buildsize.Rules(pool).PaysByTime() { // the front end lowers the pay for the validators' time to fit the limits
 		least.Budget = buildsize.Rules(pool).LeastBudget(buildsize.Params(info), least)
 		t.Budget = cmp.Or(o.Budget, least.Budget)
 	}
