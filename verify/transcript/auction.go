@@ -104,6 +104,9 @@ func (j *judge) checkAuction() {
 	j.checkClearing()
 	j.noteLoneBid()
 	j.checkEarner()
+	if j.timed() && j.attempts.winner != nil {
+		j.notProven("that the run times are true: the builder and the validators reported them, and nobody else can check them")
+	}
 }
 
 // checkBids checks every bid against its sealed commitment.

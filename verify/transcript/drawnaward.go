@@ -90,6 +90,15 @@ func (j *judge) owedAtLimit(w indexedAttempt, confirmed bool) escrow.Credits {
 // biddingGrace is how much longer bidding stays open for a second bid, in milliseconds.
 const biddingGrace = 3_000
 
+// longestGrace returns how much longer the last auction may have stayed open for a first bid: 3, 6 and 12 seconds in a
+// build's first auctions, and then 24.
+func (j *judge) longestGrace() int64 {
+	if !j.has(build.RuleLateBidsAwaited) {
+		return biddingGrace
+	}
+	return biddingGrace << min(j.b.AuctionNumber, maxEmptyAuctions-1)
+}
+
 // noteLoneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended
 // although an invited worker had not answered.
 func (j *judge) noteLoneBid() {

@@ -81,7 +81,7 @@ func (j *judge) checkBiddingEnd() {
 	switch {
 	case j.closedByAnswer():
 		expect(j, "Build.BiddingDone", true, b.BiddingDone)
-		j.between("Build.ClosedAt", b.ClosedAt, b.OpenedAt, limit+biddingGrace-1)
+		j.between("Build.ClosedAt", b.ClosedAt, b.OpenedAt, limit+j.longestGrace()-1)
 		j.proven("bidding ended with the last answer: of %s, %d bid, %d passed, and %d are recorded as barred from bidding",
 			plural.Of(len(j.invited()), "invited worker", "invited workers"), len(b.Bids), len(b.Passed), len(b.Barred))
 		j.checkBarred()

@@ -68,7 +68,7 @@ func (j *judge) silenceFines() []movement {
 		return nil
 	}
 	var builders []indexedAttempt
-	if j.drawLane() && j.b.AuctionNumber == 0 || j.rated() {
+	if j.drawLane() && j.b.AuctionNumber == 0 || j.timed() {
 		builders = j.attempts.builders
 	} else if j.has(build.RuleFinesFollowPay) {
 		for _, w := range j.awards {
@@ -109,12 +109,12 @@ func (j *judge) hadByAnother(a indexedAttempt) bool {
 // lapseFine returns the fine for abandoning a run.
 func (j *judge) lapseFine(a indexedAttempt) escrow.Credits {
 	maximum := min(j.b.Stake, j.maxFee())
-	if !j.rated() || !j.has(build.RuleFinesFollowPay) {
+	if !j.timed() || !j.has(build.RuleFinesFollowPay) {
 		return maximum
 	}
 	v := j.t.Pool.Rate.ValidatorRate
 	rate := v
-	if a.Round == build.RoundFirst && a.Seat == 0 {
+	if j.rated() && a.Round == build.RoundFirst && a.Seat == 0 {
 		rate = j.b.Share
 	}
 	if j.stopped() {
@@ -125,14 +125,15 @@ func (j *judge) lapseFine(a indexedAttempt) escrow.Credits {
 	return min(maximum, max(2*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
 }
 
-// forfeit returns the fine for a bid that was not opened.
+// forfeit returns the fine for a bid that was not opened, as far as the build's stake covers it. In a pool that pays by time
+// the worker owes the rest as a debt, which the record does not show.
 func (j *judge) forfeit() escrow.Credits {
 	p := &j.t.Params
 	if !j.has(build.RuleFinesFollowPay) {
 		return j.b.Stake
 	}
 	lease := max(1, p.LeaseMillis)
-	fine, err := p.ValidatorFee.MulDivCeil(max(1, (p.RevealMillis-2_000+lease-1)/lease), 1)
+	fine, err := j.bidFee.MulDivCeil(max(1, (p.RevealMillis-2_000+lease-1)/lease), 1)
 	if err != nil {
 		return j.b.Stake
 	}
@@ -197,6 +198,9 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 		}
 	case "silence":
 		m.amount = min(t.Amount, j.maxFee())
+		if j.timed() {
+			j.deviate(field+".Purpose", "the purpose \"forfeit\" (a pool that pays by time fines silent workers at the settlement)", show(t.Purpose))
+		}
 	default:
 		j.deviate(field+".Purpose", "the purpose \"forfeit\", \"default\" or \"silence\"", show(t.Purpose))
 		return

@@ -27,7 +27,12 @@ func (j *judge) lotteryPrice() escrow.Credits {
 
 // bidPrice returns the price of the whole build according to the builder's bid. A pool with execution tickets has no
 // bids, so there it returns j.lotteryPrice().
-func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
+func (j *judge) bidPrice() escrow.Credits {
+	if w := j.attempts.winner; j.timed() && w != nil {
+		return j.timedBid(*w)
+	}
+	return j.metered(j.b.Price) + j.lotteryPrice()
+}
 
 // sampledAnyway reports whether validators are drawn regardless of the sampling. That happens if the builder's run hit a
 // limit, or if the builder did not deliver (PROTOCOL 8.2).

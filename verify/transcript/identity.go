@@ -45,12 +45,18 @@ func (j *judge) checkHeader(raw []byte) [32]byte {
 		TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Validators: t.Validators, Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: t.Kind,
 		Profile: b.Profile,
 	}
-	if j.rated() {
+	if j.timed() {
 		want.Size = t.Size
 	}
-	if b.Rules.Has(build.RuleFourthTranscript) {
+	if j.timedSpot() {
+		want.TimeoutMillis = j.limit()
+	}
+	switch {
+	case j.has(build.RuleFifthTranscript):
+		want.Version = 5
+	case j.has(build.RuleFourthTranscript):
 		want.Version = 4
-	} else if b.Rules.Has(build.RuleThirdTranscript) {
+	case j.has(build.RuleThirdTranscript):
 		want.Version = 3
 	}
 	for i := range b.Attempts {
@@ -173,8 +179,12 @@ func (j *judge) checkAgainstGenesis() {
 	}
 }
 
-// repriced returns pool p with the prices of Build.Prices, which the admin set. If the admin set none, p is unchanged.
+// repriced returns pool p with the prices of Build.Prices, which the admin set. A spot pool also gets the rate rules that
+// follow from the build's rules and prices.
 func (j *judge) repriced(p build.Pool) build.Pool {
+	if p.Lane == build.LaneSpot {
+		p.Rate = j.spotRates()
+	}
 	if x, s := j.b.Prices, &p.Settings; x.Set && p.Lane == build.LaneRate {
 		p.Rate.ValidatorRate = x.ValidatorRate
 	} else if x.Set {
@@ -193,7 +203,7 @@ func (j *judge) checkPrices() {
 	want := j.repriced(j.t.Pool)
 	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
 	fits = fits || lane == build.LaneSpot && j.has(build.RuleSizedCeiling) && x.ValidatorRate > 0 && x.ValidatorRate <= 1<<36 // the ceiling's rate
-	fits = fits && (x.SpotRate == 0 || j.paysSpotRate())
+	fits = fits && (x.SpotRate == 0 || lane == build.LaneSpot && j.has(build.RuleSpotRate))
 	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
 		j.deviatef("Build.Prices", "prices that match the pool's settings and lane (only spot, batch and rate pools can have these prices)", "%+v", x)
 	}

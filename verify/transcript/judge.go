@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
@@ -49,7 +50,8 @@ type judge struct {
 	report *Report
 
 	treasury, escrow [32]byte
-	house            bool // the pool is private, so no money moves
+	house            bool           // the pool is private, so no money moves
+	bidFee           escrow.Credits // the pool's flat validator fee, from which fines for bids follow even if runs are paid by time
 	eligible         map[[32]byte]string
 	operators        map[[32]byte]string // each participant's operator
 	kinds            map[[32]byte]string // each eligible worker's kind, if it has one

@@ -230,6 +230,9 @@ func (j *judge) kindFee() escrow.Credits {
 	if t.Vary != 0 {
 		seat *= 2
 	}
+	if j.timedSpot() { // the budget sets nothing aside for a dispute, so fitFees lowers all its fees alike
+		return seat
+	}
 	others := p.AuctioneerFee + (k+1)*j.maxFee() + (3*k+1)*seat
 	spare := t.Budget - others - max(0, j.earned(*w), j.bidPrice())
 	return min(seat, max(0, spare)/escrow.Credits(len(j.attempts.kin)))

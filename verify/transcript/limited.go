@@ -38,7 +38,7 @@ func splitLimited(holders []indexedAttempt) (limited, others []indexedAttempt, o
 // replaces such runs instead. But a pool that charges by the core-second never replaces a validator's run, so there
 // such a run starts a dispute.
 func (j *judge) disputes(limited []indexedAttempt) bool {
-	return j.rated() && slices.ContainsFunc(limited, func(a indexedAttempt) bool { return a.Seat != 0 })
+	return j.timed() && slices.ContainsFunc(limited, func(a indexedAttempt) bool { return a.Seat != 0 })
 }
 
 // addedSeatForBuilder reports whether an extra validator was seated because the builder hit a limit.

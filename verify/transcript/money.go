@@ -29,9 +29,17 @@ func (j *judge) checkTransfers() {
 	if w := j.attempts.winner; w != nil && w.LackedBytes {
 		price = min(0, price)
 	}
+	losses := j.withLacking(j.losses())
+	j.limitFines(losses)
+	if w := j.attempts.winner; j.timedSpot() && price < 0 {
+		if fine, fined := losses[w.index]; fined { // the price that a fined builder owes becomes a part of its fine
+			losses[w.index] = min(b.Stake, fine-price)
+			price = 0
+		}
+	}
 	expect(j, "Build.Payment", price, b.Payment)
 	first := j.intoEscrow()
-	last := j.settlement(price)
+	last := j.settlement(price, losses)
 	last = j.reimbursed(last)
 	early, settlement := j.splitTransfers(len(first), len(last))
 	j.compare("Build.Transfers", 0, first, b.Transfers[:min(len(first), len(b.Transfers))])
@@ -142,7 +150,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 			if (a.opened() && !(ends && a.limited()) || a.State == build.AttemptCommitted) && !loses[a.Worker] && !j.leftUpload(a) {
 				dues, earners = append(dues, movement{kind.purpose, j.escrow, a.Worker, j.fee(a), a.Round}), append(earners, a)
 				if a.Round == build.RoundFirst && int64(a.Seat) > int64(b.Terms.Validators) {
-					j.ending.instead = j.fee(a)
+					j.ending.instead = a.Worker
 				}
 			} else if a.Round == build.RoundFirst {
 				forfeited += j.forfeited(a)
@@ -163,7 +171,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 // settlement returns the transfers at the end of the build, in order. Slashes and fines pay fees first, and their remainder goes to the treasury.
 // Escrow pays the remaining fees, the builder's price and the charge for priority. If the price is negative, the builder pays the requester. Any
 // money left in escrow returns to the requester.
-func (j *judge) settlement(price escrow.Credits) []movement {
+func (j *judge) settlement(price escrow.Credits, losses map[int]escrow.Credits) []movement {
 	b := j.b
 	var out []movement
 	move := func(m movement) {
@@ -171,8 +179,6 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 			out = append(out, m)
 		}
 	}
-	losses := j.withLacking(j.losses())
-	j.limitFines(losses)
 	dues, earners := j.fees(losses)
 	for i := range b.Attempts {
 		left, loses := losses[i]
@@ -196,15 +202,18 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 		}
 		move(movement{purpose, a.Worker, j.treasury, left, a.Round})
 	}
+	if j.timedSpot() {
+		fitFees(dues, b.Terms.Budget-max(0, price))
+	}
 	rest := b.Terms.Budget + b.Terms.Priority
 	pay := func(m movement) {
 		move(m)
 		rest -= m.amount
 	}
-	dispute := j.ending.instead // the cost of the dispute that slashes and fines do not cover
+	var dispute escrow.Credits // the cost of the dispute that slashes and fines do not cover
 	for _, d := range dues {
 		pay(d)
-		if disputed(d.purpose) {
+		if disputed(d.purpose) || d.purpose == "validator" && d.to == j.ending.instead {
 			dispute += d.amount
 		}
 	}
@@ -221,7 +230,7 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 			move(movement{"upload", w.Worker, b.Attempts[b.Uploader].Worker, part, 0})
 		}
 		move(movement{"fine", w.Worker, j.treasury, j.builderLacking(*w, price, losses), 0})
-		pay(movement{"price", j.escrow, j.treasury, max(0, j.unearned(price)-dispute), 0})
+		pay(movement{"price", j.escrow, j.treasury, max(0, min(j.unearned(price)-dispute, rest-b.Terms.Priority)), 0})
 	}
 	for _, m := range j.supplements(earners, rest-b.Terms.Priority) {
 		pay(m)
@@ -271,19 +280,25 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 }
 
 // earned returns the builder's pay for a correct result.
-func (j *judge) earned(w indexedAttempt) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
+func (j *judge) earned(w indexedAttempt) escrow.Credits { return j.fullPrice(w) - j.keptBackFees() }
 
-// fullPrice returns the builder's price before j.guardedPrice adjusts it. After an auction, the price is the build's
-// value to the requester minus the reference score, which plays the part of the second price. It is kept within plus or
-// minus the reserve price. Without an auction, the pool's rules set the price.
+// fullPrice returns the builder's price. Without an auction, the pool's rules set it.
 func (j *judge) fullPrice(w indexedAttempt) escrow.Credits {
+	switch lottery := j.lotteryPrice(); {
+	case j.timed():
+		return j.timedPrice(w)
+	case lottery > 0:
+		return lottery
+	case j.b.Posted:
+		return j.metered(j.b.Share)
+	}
+	return j.auctionPrice(w)
+}
+
+// auctionPrice returns the price that an auction has cleared: the build's value to the requester minus the reference score,
+// which plays the part of the second price. It is kept within plus or minus the reserve price, and below the ceiling.
+func (j *judge) auctionPrice(w indexedAttempt) escrow.Credits {
 	b := j.b
-	if price := j.lotteryPrice(); price > 0 {
-		return price
-	}
-	if b.Posted {
-		return j.metered(b.Share)
-	}
 	finish := j.finished(w) - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
 	r := b.Terms.Reserve
 	price := j.value(finish) - b.Reference
@@ -296,7 +311,7 @@ func (j *judge) fullPrice(w indexedAttempt) escrow.Credits {
 			price = max(j.value(finish)-reference, min(0, price))
 		}
 	}
-	return max(-r, min(r, price))
+	return j.capped(max(-r, min(r, price)))
 }
 
 // offered returns what the build is worth to the requester if this bid wins, which depends on the finish time. Normally
@@ -313,14 +328,10 @@ func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	return j.value(bid.Finish), true
 }
 
-// metered converts the price `rate` into the cost of the whole build. A pool that charges by the core-second uses the
-// time that j.paidTime returns. A pool with batch auctions may charge by the second. It then uses the median run time
-// of builder and validators, and caps the cost at the reserve price. In all other pools, `rate` is already the whole
-// cost.
+// metered converts the price `rate` into the cost of the whole build. A pool with batch auctions may charge by the second.
+// It then uses the median run time of builder and validators, and caps the cost at the reserve price. In other pools with
+// flat fees, `rate` is already the whole cost.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
-	if w := j.attempts.winner; j.rated() && w != nil {
-		return j.cost(rate, j.paidTime(*w))
-	}
 	if !j.b.Posted || j.t.Pool.Lane != build.LaneBatch || !j.t.Pool.Batch.Metered {
 		return rate
 	}

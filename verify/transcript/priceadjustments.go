@@ -22,9 +22,10 @@ func (j *judge) checkCeiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
 	timeout := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
+	rateLimits := j.timedSpot() && len(b.Terms.Value.Steps) == 1 // nothing is paid for speed, so no price passes the validators' rate
 	switch {
 	case b.Ceiling == 0:
-	case !j.priced(build.RuleCeiling) || !auctioned || b.OpenedAt-b.SubmittedAt >= timeout:
+	case !j.priced(build.RuleCeiling) || !auctioned || rateLimits || b.OpenedAt-b.SubmittedAt >= timeout:
 		expect(j, "Build.Ceiling", 0, b.Ceiling)
 	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee), j.sizedCeiling()), int64(b.Terms.Reserve)-1):
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
@@ -71,23 +72,23 @@ func (j *judge) checkKeptBack() {
 // validatorsFees returns the total fee of the validators that the requester ordered. In a pool that charges by the
 // core-second, each fee is computed for the same run time as the builder's pay.
 func (j *judge) validatorsFees() escrow.Credits {
-	fee := j.runFee(*j.attempts.winner)
-	if j.b.Terms.Vary != 0 {
-		fee *= 2
-	}
-	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * fee
+	return escrow.Credits(j.validatorRuns()) * j.runFee(*j.attempts.winner)
 }
 
-// guardedPrice adjusts a builder's price in two ways. It caps the price at Build.Ceiling, the limit that applies while
-// few workers are free. And if validators were drawn only because the builder did not deliver, it subtracts their fees.
-func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
+// capped returns price, but at most Build.Ceiling, the limit that applies while few workers are free.
+func (j *judge) capped(price escrow.Credits) escrow.Credits {
 	if j.b.Ceiling > 0 {
-		price = min(price, j.b.Ceiling)
-	}
-	if j.b.KeptBack && j.ending.delivers {
-		price -= j.validatorsFees()
+		return min(price, j.b.Ceiling)
 	}
 	return price
+}
+
+// keptBackFees returns the fees of validators that were drawn only because the builder did not deliver.
+func (j *judge) keptBackFees() escrow.Credits {
+	if j.b.KeptBack && j.ending.delivers {
+		return j.validatorsFees()
+	}
+	return 0
 }
 
 // sparedFees returns the charge for cancelling a build that already had a builder. The requester owes the fees of the

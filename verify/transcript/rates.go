@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/big"
+	"math/bits"
 	"slices"
 
 	"gavel/raftfsm/build"
@@ -12,11 +13,34 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file checks rate pools (build.RuleRates), declared sizes and pool settings.
+// This file checks pools that pay by time (build.RuleRates, build.RuleSpotPaysByTime), declared sizes and pool settings.
 
-// rated reports whether the build is in a rate pool. Such a pool holds no auction for each build, and charges a price
-// for each core-second.
+// rated reports whether the build is in a rate pool. Such a pool holds no auction for each build.
 func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
+
+// timedSpot reports whether the build is in a spot pool, and is paid by time. That follows from the build's rules, whatever
+// the recorded pool says. Only the challenge of a build without a size has flat fees.
+func (j *judge) timedSpot() bool {
+	sizeless := j.b.Contest != nil && j.b.Terms.Size == build.Size{}
+	return j.t.Pool.Lane == build.LaneSpot && j.has(build.RuleSpotPaysByTime) && !sizeless
+}
+
+// timed reports whether every run of the build is paid a price for each core-second.
+func (j *judge) timed() bool { return j.rated() || j.timedSpot() }
+
+// spotRates returns the rate rules that a spot pool has for this build (PROTOCOL 9.1). They are zero if its fees are flat.
+func (j *judge) spotRates() build.RateRules {
+	if !j.timedSpot() {
+		return build.RateRules{}
+	}
+	return build.RateRules{
+		EpochMillis: 10_000, ValidatorRate: cmp.Or(j.b.Prices.SpotRate, defaultSpotRate),
+		FixedMillis: 20, Multiple: 4, FloorMillis: 2_500, CoreBytes: 4 << 30,
+	}
+}
+
+// defaultSpotRate is the validators' rate of a spot pool whose admin has set none.
+const defaultSpotRate = 20_000
 
 // ownParams works out the parameters, such as fees and the bidding time, that apply to this build. The pool's settings
 // and the build's declared size can override the farm's values, so it checks those too. It then replaces j.t with a
@@ -37,10 +61,20 @@ func (j *judge) ownParams() {
 	}
 	j.t = &t
 	j.checkSize()
-	if j.rated() {
+	j.bidFee = p.ValidatorFee
+	switch t.Pool.Lane {
+	case build.LaneRate:
 		j.rateRules()
-		f := j.cost(t.Pool.Rate.ValidatorRate, j.b.Terms.Size.Millis)
-		p.AuctioneerFee, p.ValidatorFee, p.UploadFee = 0, f, f
+		p.AuctioneerFee = 0
+	case build.LaneSpot:
+		if want := j.spotRates(); t.Pool.Rate != want {
+			j.deviatef("Pool.Rate", fmt.Sprintf("%+v, which follows from the build's rules and prices", want), "%+v", t.Pool.Rate)
+			t.Pool.Rate = want
+		}
+	}
+	if j.timed() {
+		p.ValidatorFee = j.cost(t.Pool.Rate.ValidatorRate, j.b.Terms.Size.Millis)
+		p.UploadFee = p.ValidatorFee
 	}
 }
 
@@ -48,7 +82,7 @@ func (j *judge) ownParams() {
 // their ranges. The declaration is optional, except in a pool that charges by the core-second.
 func (j *judge) checkSize() {
 	s := j.b.Terms.Size
-	if s == (build.Size{}) && !j.rated() {
+	if s == (build.Size{}) && !j.timed() {
 		return
 	}
 	if !j.has(build.RuleDeclaredSize) {
@@ -71,14 +105,29 @@ func (j *judge) rateRules() {
 	j.between("Pool.Rate.CoreBytes", int64(r.CoreBytes), 1<<24, 1<<44)
 }
 
-// limit returns a run's time limit in milliseconds. Normally that is the build's timeout. A pool that charges by the
-// core-second also limits the run to a multiple of the time that the requester declared.
+// limit returns a run's time limit in milliseconds. With flat fees that is the build's timeout. A pool that pays by time
+// also limits the run to a multiple of the time that the requester declared. A spot pool limits it further, to the time
+// that the reserve price buys at the validators' rate. A challenge has no reserve price.
 func (j *judge) limit() int64 {
 	t, r := &j.b.Terms, &j.t.Pool.Rate
-	if !j.rated() {
+	if !j.timed() {
 		return t.TimeoutMillis
 	}
-	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
+	limit := min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
+	if j.rated() || j.b.Contest != nil || j.cost(r.ValidatorRate, limit) <= t.Reserve {
+		return limit
+	}
+	return largest(min(limit, day), func(millis int64) bool { return j.cost(r.ValidatorRate, millis) <= t.Reserve })
+}
+
+// largest returns the largest number from 1 to most that fits, or 0 if none does. If a number fits, all smaller ones must.
+func largest(most int64, fits func(int64) bool) (found int64) {
+	for step := int64(1) << bits.Len64(uint64(max(0, most))>>1); step > 0; step >>= 1 {
+		if found+step <= most && fits(found+step) {
+			found += step
+		}
+	}
+	return found
 }
 
 // cost returns the price of a run of the given milliseconds, at the given price for a core-second. The pool adds a
@@ -97,7 +146,7 @@ func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 
 // maxFee returns the highest fee that a validator can earn for one run.
 func (j *judge) maxFee() escrow.Credits {
-	if !j.rated() {
+	if !j.timed() {
 		return j.t.Params.ValidatorFee
 	}
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.limit())
@@ -138,7 +187,7 @@ func lowerMedian(times []int64) int64 {
 
 // runFee returns the validator fee for one run of an attempt.
 func (j *judge) runFee(a indexedAttempt) escrow.Credits {
-	if !j.rated() {
+	if !j.timed() {
 		return j.t.Params.ValidatorFee
 	}
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.paidTime(a))
@@ -147,7 +196,7 @@ func (j *judge) runFee(a indexedAttempt) escrow.Credits {
 // limitFines adds to losses each run that hit a time or memory limit, although other runs showed that the command can
 // finish within the limits. It applies only to pools that charge by the core-second.
 func (j *judge) limitFines(losses map[int]escrow.Credits) {
-	if !j.rated() {
+	if !j.timed() {
 		return
 	}
 	runs := slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin)
@@ -171,7 +220,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 // charges by the core-second. The extra validators must have found that the command hits a time or memory limit,
 // although this worker's first run hit none.
 func (j *judge) unpaidRecheck(a indexedAttempt) bool {
-	return j.rated() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
+	return j.timed() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
 		slices.ContainsFunc(j.firstParties(), func(p indexedAttempt) bool { return p.Worker == a.Worker && !p.limited() })
 }
 

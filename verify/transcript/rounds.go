@@ -21,8 +21,8 @@ type ending struct {
 	// if they decided that the command hits a time or memory limit.
 	agreed, judged, atLimit bool
 	found                   [32]byte
-	passed                  int            // number of validator runs that were replaced because they hit a limit
-	instead                 escrow.Credits // the fee of the extra validator, if the builder hit a limit
+	passed                  int      // number of validator runs that were replaced because they hit a limit
+	instead                 [32]byte // the extra validator that earns a fee, if the builder hit a limit
 	// confirmed holds the results that differ from the chosen one, but that enough workers with the same hardware and
 	// kernel got. Enough means more than are assumed to collude. The map is nil if no panel of extra validators chose a
 	// result.

@@ -68,7 +68,7 @@ func (j *judge) uploadPenalty() escrow.Credits {
 	if j.house || w == nil || !j.leftUpload(*w) || int64(b.Uploader) >= int64(len(b.Attempts)) {
 		return 0
 	}
-	if j.rated() {
+	if j.timed() {
 		return min(b.Stake, j.finedFee(*w))
 	}
 	return min(b.Stake, j.t.Params.UploadFee)
@@ -87,10 +87,10 @@ func (j *judge) supplements(earners []indexedAttempt, left escrow.Credits) []mov
 	}
 	took := j.worked()
 	again := big.NewInt((took+term-1)/term - 1)
-	if again.Sign() < 0 || j.rated() {
+	if again.Sign() < 0 || j.timed() {
 		again.SetInt64(0)
 	}
-	if j.rated() {
+	if j.timed() {
 		took = j.b.Terms.Size.Millis
 	}
 	held := big.NewInt(int64(j.b.Terms.ValueAtRisk))
@@ -156,7 +156,7 @@ func (j *judge) shareOut(dues []supplement, left escrow.Credits) (out []movement
 
 // paysSpotRate reports whether the build's validators earn a rate for their time beside the flat fee.
 func (j *judge) paysSpotRate() bool {
-	return j.t.Pool.Lane == build.LaneSpot && j.has(build.RuleSpotRate)
+	return j.t.Pool.Lane == build.LaneSpot && j.has(build.RuleSpotRate) && !j.timed()
 }
 
 // timeSupplement returns by how much a spot pool's pay for a run's time exceeds the run's fee. It may be below 0. The time is
@@ -174,7 +174,7 @@ func (j *judge) timeSupplement(a indexedAttempt) *big.Int {
 		}
 	}
 	millis := min(lowerMedian(times), t.TimeoutMillis, 4*declared)
-	pay := big.NewInt(int64(cmp.Or(j.b.Prices.SpotRate, 20_000)))
+	pay := big.NewInt(int64(cmp.Or(j.b.Prices.SpotRate, defaultSpotRate)))
 	pay.Mul(pay, big.NewInt(int64(max(1000, t.Size.CPUMillis)))).Mul(pay, big.NewInt(millis))
 	pay.Add(pay, big.NewInt(999_999)).Div(pay, big.NewInt(1_000_000))
 	if pay.Cmp(maxSupplement) > 0 {

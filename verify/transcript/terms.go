@@ -117,7 +117,7 @@ func (j *judge) checkTerms() {
 	j.valueFunction()
 	j.lanePrice()
 	if need := j.leastBudget(); inRange && t.Budget < need {
-		j.deviate("Build.Terms.Budget", fmt.Sprintf("at least the reserve price, the auctioneer's fee, %d validator fees and the upload fee: %v", j.rebuilds(), need), show(t.Budget))
+		j.deviate("Build.Terms.Budget", fmt.Sprintf("at least the reserve price and the highest fees that the pool puts into escrow: %v", need), show(t.Budget))
 	}
 }
 
@@ -131,8 +131,21 @@ func (j *judge) rebuilds() int64 {
 	return 4*k + 2
 }
 
+// validatorRuns returns how many runs the validators make if there is no dispute.
+func (j *judge) validatorRuns() int64 {
+	k := int64(min(j.b.Terms.Validators, build.MaxSeats))
+	if j.b.Terms.Vary != 0 {
+		return 2 * k
+	}
+	return k
+}
+
 func (j *judge) leastBudget() escrow.Credits {
 	p := &j.t.Params
+	if j.timedSpot() { // it covers the first round, and no dispute
+		runs := escrow.Credits(max(1, j.validatorRuns()))
+		return j.b.Terms.Reserve + p.AuctioneerFee + min(j.maxFee(), maxAmount/runs+1)*runs
+	}
 	if j.rated() { // the reserve price, plus (j.rebuilds() + 1) times the highest fee of one run
 		runs := escrow.Credits(j.rebuilds() + 1)
 		return j.b.Terms.Reserve + min(j.maxFee(), maxAmount/runs+1)*runs
@@ -169,6 +182,10 @@ func (j *judge) value(finish int64) escrow.Credits {
 func (j *judge) lanePrice() {
 	t := &j.b.Terms
 	switch j.t.Pool.Lane {
+	case build.LaneSpot:
+		if j.timedSpot() { // Params.ValidatorFee is the declared size at the validators' rate
+			j.between("Build.Terms.Reserve", int64(t.Reserve), max(1, int64(j.t.Params.ValidatorFee)), maxAmount)
+		}
 	case build.LaneLottery:
 		expect(j, "Build.Terms.Reserve", 0, t.Reserve)
 	case build.LaneRate:

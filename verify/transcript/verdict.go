@@ -120,6 +120,14 @@ func (j *judge) checkUnbuilt() {
 // maxEmptyAuctions is the number of auctions without a bid after which a build ends.
 const maxEmptyAuctions = 4
 
+// noteUnanswered adds a note if a build ended for lack of bids although no invited worker had passed. The rules allow that
+// only if none of them could bid.
+func (j *judge) noteUnanswered() {
+	if j.has(build.RuleLateBidsAwaited) && j.b.Verdict == build.NoBids && len(j.b.Passed) == 0 {
+		j.notChecked("that no invited worker was allowed to bid: nobody has bid or passed, and only an audit of the log can check why")
+	}
+}
+
 // unbuiltEnds returns the verdicts that the record allows for a build that nobody built.
 func (j *judge) unbuiltEnds() []build.State {
 	b := j.b
@@ -148,11 +156,12 @@ func (j *judge) unbuiltEnds() []build.State {
 		return []build.State{build.NoBids}
 	case awarded, b.RevealsDone && j.revealed() > 0:
 		return []build.State{build.Cancelled}
-	case b.RevealsDone:
+	case b.RevealsDone && !j.has(build.RuleLateBidsAwaited):
 		return []build.State{build.NoBids}
 	case len(b.Bids) > 0:
 		return []build.State{build.Cancelled}
 	case b.BiddingDone && b.AuctionNumber+1 >= maxEmptyAuctions:
+		j.noteUnanswered()
 		return []build.State{build.Cancelled, build.NoBids}
 	case b.BiddingDone:
 		return []build.State{build.Cancelled}
