@@ -3,6 +3,7 @@ package display
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,5 +96,23 @@ func TestALargeDrawNamesItsLargestHolders(t *testing.T) {
 	want := "w5 with 6 tickets, w4 with 5 tickets, w3 with 4 tickets, w2 with 3 tickets and 2 more"
 	if got := Entrants(&d, workerName); got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestASpotPoolIsDescribedByItsRules(t *testing.T) {
+	made := &build.Pool{Lane: build.LaneSpot, Settings: build.Settings{OwnFees: true, AuctioneerFee: 10_000, ValidatorFee: escrow.One, UploadFee: 100_000}}
+	for rules, want := range map[build.Rules]string{
+		build.RulesTimed - 1: `a validator earns 0.02 credits a core-second if that is more than its fee, and a worker that asks more gets no work
+fees are 0.01 for the auctioneer, 1 for a validator and 0.1 for an upload`,
+		build.RulesTimed: `a validator earns 0.02 credits a core-second, and a worker that asks more gets no work
+the builder's rate also pays for the validations that it gives up
+a run is paid for its time and 20ms, and each 4 GiB of memory count as a core
+a run is stopped after 4 times its declared time, and not before 10s, unless it uses up the maximum price earlier
+the auctioneer's fee is 0.01, and the fine for a late or unopened bid starts at 1`,
+	} {
+		p := made.Under(rules)
+		if got := strings.Join(slices.Concat(Rate(p), SpotRate(p, build.DefaultSpotRate), Settings(p)), "\n"); got != want {
+			t.Errorf("under rules %d:\n%s\nwant\n%s", rules, got, want)
+		}
 	}
 }

@@ -58,3 +58,30 @@ func Varied(asked []string, seats ...*gavelv1.Attempt) *gavelv1.Build {
 	}
 	return b
 }
+
+// Timed returns a command's first build in a spot pool that pays by time, among six operators. It declares 150 s, and takes
+// about one. worker-1 has won it with a rate of 0.011, against 0.012 and 0.013.
+func Timed() *gavelv1.Build {
+	b := &gavelv1.Build{
+		Id: ID(0xef), State: "settled", Verdict: "agreed", Lane: "spot", Pool: "default", RequesterName: "requester", Status: "exited", Delivered: true,
+		Auctioneer: "coordinator-2", Bids: 3, Reveals: 3, DomainKind: "operator", MaximumPrice: 12_000_400,
+		Winner: "worker-1", Price: 1_650_220, Reference: 10_200_160, Payment: 15_960,
+		Size: &gavelv1.Size{Millis: 150_000}, LimitMillis: 600_000, FixedMillis: 20, PaidCpuMillis: 1000,
+		Rate: 15_200, ForgoneRate: 3_200, ValidatorRate: 20_000,
+		Opened: []*gavelv1.Bid{{Worker: "worker-1", Price: 1_650_220}, {Worker: "worker-2", Price: 1_800_240}, {Worker: "worker-3", Price: 1_950_260}},
+		Transfers: []*gavelv1.Transfer{
+			{Id: ID(1), Purpose: "escrow", From: "requester", To: "escrow", Amount: 36_011_200},
+			{Id: ID(2), Purpose: "auctioneer", From: "escrow", To: "coordinator-2", Amount: 10_000},
+			{Id: ID(3), Purpose: "validator", From: "escrow", To: "worker-2", Amount: 21_000},
+			{Id: ID(4), Purpose: "validator", From: "escrow", To: "worker-3", Amount: 20_600},
+			{Id: ID(5), Purpose: "price", From: "escrow", To: "worker-1", Amount: 15_960},
+			{Id: ID(6), Purpose: "refund", From: "escrow", To: "requester", Amount: 35_943_640},
+		},
+	}
+	for seat, millis := range []struct{ worked, paid int64 }{{1000, 1030}, {1010, 1030}, {1030, 1010}} {
+		a := Attempt(build.RoundFirst, uint32(seat), fmt.Sprint(seat+1), 1)
+		a.WorkedMillis, a.PaidMillis = millis.worked, millis.paid
+		b.Attempts = append(b.Attempts, a)
+	}
+	return b
+}
