@@ -75,7 +75,7 @@ func (v *PoolView) name(id build.ID) string {
 
 // settings describes what the admin has set for the pool.
 func (v *PoolView) settings() []string {
-	lines := append(display.SpotRate(escrow.Credits(v.Pool.GetSpotRate())), display.Settings(&v.rules)...)
+	lines := append(display.SpotRate(&v.rules, escrow.Credits(v.Pool.GetSpotRate())), display.Settings(&v.rules)...)
 	if v.IsDefault {
 		lines = append(lines, "the default pool")
 	}
