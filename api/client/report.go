@@ -23,7 +23,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Bill is the itemised cost of a build in a rate pool, a pool that pays workers by run time.
+// Bill is the itemised cost of a build in a pool that pays by time.
 type Bill = display.Bill
 
 // BillLine is the part of a Bill for one worker's run of the build.
@@ -42,14 +42,16 @@ type Report struct {
 	Outcome    Outcome    `json:"outcome"`
 	Conclusion Conclusion `json:"conclusion"`
 	// Status says how the delivered result's command ended: exited, signaled, timeout, out-of-memory or
-	// missing-output. Status is empty if there is no result, and "stopped" if a rate pool ended the command before
+	// missing-output. Status is empty if there is no result, and "stopped" if the pool ended the command before
 	// its timeout; see [Farm.Finish].
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	Winner string `json:"winner"`
 	// Undrawn says that the build's terms named Winner as the builder, so it was not drawn at random. Winner had already
 	// run the build's actions, and had given the results to the client as direct (provisional) answers.
-	Undrawn    bool     `json:"undrawn,omitempty"`
+	Undrawn bool `json:"undrawn,omitempty"`
+	// Price is the winner's bid, as in Bids, and Payment is what the winner was paid. Reference is the score of the bid that
+	// sets the price. In a pool that pays by time, Price and Reference are for the declared size, and Bill explains Payment.
 	Price      *int64   `json:"price,omitempty"`
 	Payment    *int64   `json:"payment,omitempty"`
 	Reference  *int64   `json:"reference,omitempty"`
@@ -132,7 +134,7 @@ type Report struct {
 	Seal           uint64 `json:"seal,omitempty"`  // identifies the beacon signature that seeds the build's random draws
 	Slot           uint64 `json:"slot,omitempty"`  // the build's lottery slot, if the pool is a lottery
 
-	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a rate pool.
+	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a pool that pays by time.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
 	// Replaces lists the earlier tries of this request, oldest first, each with its own cost. Overview.Cost includes them.
@@ -159,7 +161,7 @@ type Report struct {
 	// Passes counts the invited workers that declined to bid in the last auction.
 	Passes uint32 `json:"passes,omitempty"`
 	// Ceiling is an upper limit on the winner's pay, which applied because few workers were free. It is set after the
-	// verdict.
+	// verdict. In a pool that pays by time it limits the price of the declared size.
 	Ceiling int64 `json:"ceiling,omitempty"`
 
 	Command   []string `json:"-"` // the command line; set only if the build failed because a program was not found
@@ -173,6 +175,8 @@ type Report struct {
 	Chance      uint32              `json:"-"` // if above 1, the builder is drawn among so many of the best bids
 	AllFines    []display.Fine      `json:"-"` // Fined and Lapsed together, with their causes
 	Commitments display.Commitments `json:"-"` // set after the verdict
+
+	BuilderRate *display.BuilderRate `json:"-"` // set after the award, in a pool that pays by time
 
 	flaky      bool // the command succeeded in one run and failed in another
 	onlyCopied bool // every worker that agreed with the builder had only the result's digest
@@ -210,13 +214,16 @@ func fines(b *gavelv1.Build) (out []Fine) {
 	return out
 }
 
-// Bid is a worker's revealed bid. Price and Score are in micro-credits.
+// Bid is a worker's revealed bid. Price, Rate and Score are in micro-credits.
 type Bid struct {
-	Worker       string `json:"worker"`
-	Price        int64  `json:"price"`
-	FinishMillis int64  `json:"finish_millis"`
-	Finished     bool   `json:"finished,omitempty"` // the bid offers a result that the worker already has
-	Defaulted    bool   `json:"defaulted,omitempty"`
+	Worker string `json:"worker"`
+	// Price is for the whole build, in a spot pool that pays by time for the declared size, and in a rate pool for a core-second.
+	Price int64 `json:"price"`
+	// Rate is the bid as the price of a core-second. It is set if the pool pays by time and Price is above 0.
+	Rate         int64 `json:"rate,omitempty"`
+	FinishMillis int64 `json:"finish_millis"`
+	Finished     bool  `json:"finished,omitempty"` // the bid offers a result that the worker already has
+	Defaulted    bool  `json:"defaulted,omitempty"`
 	// Score is the value to the requester of a result at the bid's finish time, minus Price. It is nil unless the requester
 	// pays for speed.
 	Score *int64 `json:"score,omitempty"`
@@ -273,7 +280,10 @@ func NewReport(b *gavelv1.Build) *Report {
 	}
 	r.AllFines = display.Fines(b)
 	for _, x := range b.Opened {
-		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score, Skipped: x.Skipped})
+		r.Bids = append(r.Bids, Bid{
+			Worker: x.Worker, Price: x.Price, Rate: int64(display.BidRate(b, x.Price)), FinishMillis: x.FinishMillis,
+			Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score, Skipped: x.Skipped,
+		})
 	}
 	slices.SortStableFunc(r.Bids, func(a, b Bid) int { return cmp.Compare(a.Price, b.Price) })
 	if r.Verdict == build.TooFew.String() {
@@ -283,6 +293,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		r.Contradicted, r.Delivered, r.Reason = true, false, words.Sentences(r.Reason, err.Error()+". The farm does not hand out this result")
 	}
 	r.ExpectedMillis, r.Bill = b.Size.GetMillis(), display.NewBill(b)
+	r.BuilderRate = display.BuilderRateOf(b)
 	if r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -13,6 +12,7 @@ import (
 	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
@@ -192,21 +192,17 @@ func undelivered(declared []string, m *build.Manifest) (missing []string) {
 	return missing
 }
 
-// noBidAdvice returns advice for a build that found no builder at its price.
+// noBidAdvice returns advice for a build that found no builder. It advises a higher offer only if a bid lost because of
+// its price.
 func noBidAdvice(b *gavelv1.Build) string {
-	if b.Verdict != build.NoBids.String() || b.House || b.MaximumPrice <= 0 || b.Lane == build.LaneRate.String() {
-		return ""
+	lowest, offer := display.LowestExcessiveBid(b), escrow.Credits(b.MaximumPrice)
+	switch {
+	case lowest == nil:
+		return display.WhyNoBuilder(b)
+	case b.GetScoring().GetFalls():
+		return fmt.Sprintf("you offered a builder %v credits, and the offer falls each minute: offer more with --max-price, or give a smaller --worth-per-minute", offer)
 	}
-	if b.GetScoring().GetFalls() {
-		return fmt.Sprintf("you offered a builder %v credits, and the offer falls each minute: offer more with --max-price, or give a smaller --worth-per-minute", escrow.Credits(b.MaximumPrice))
-	}
-	if len(b.Opened) > 0 {
-		lowest := slices.MinFunc(b.Opened, func(x, y *gavelv1.Bid) int { return cmp.Compare(x.Price, y.Price) }).Price
-		if lowest > b.MaximumPrice {
-			return fmt.Sprintf("you offered a builder at most %v credits, and the lowest bid was %[2]v: give --max-price %[2]v or more", escrow.Credits(b.MaximumPrice), escrow.Credits(lowest))
-		}
-	}
-	return fmt.Sprintf("you offered a builder at most %v credits: offer more with --max-price", escrow.Credits(b.MaximumPrice))
+	return fmt.Sprintf("you offered a builder at most %v credits, and the lowest bid was %[2]v: give --max-price %[2]v or more", offer, escrow.Credits(lowest.Price))
 }
 
 // Failure returns a message that describes how a command failed, or "" if the command succeeded.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,19 +78,35 @@ func TestProcessorsAreNoCauseUnderTheSecondProfile(t *testing.T) {
 	}
 }
 
-// The message "nobody bid" once did not say what to do.
-func TestNobodyBid(t *testing.T) {
-	b := &gavelv1.Build{Verdict: "no-bids", MaximumPrice: int64(escrow.One) / 2}
-	if text := noBidAdvice(b); !strings.Contains(text, "0.5") || !strings.Contains(text, "--max-price") {
-		t.Errorf("it says %q", text)
-	}
-	b.Opened = []*gavelv1.Bid{{Price: 1_300_000}, {Price: 1_100_000}}
-	if text := noBidAdvice(b); !strings.Contains(text, "give --max-price 1.1 or more") {
-		t.Errorf("with bids above the maximum price it says %q", text)
-	}
-	b.House = true
-	if text := noBidAdvice(b); text != "" {
-		t.Errorf("a pool without prices: %q", text)
+// Builds whose sellers answered late ended with "offer more", and a higher offer did not help.
+func TestAHigherOfferIsAdvisedOnlyIfABidWasTooHigh(t *testing.T) {
+	const late = "the workers' answers did not come in time: see whether they are present with gavel worker list, and submit the build again"
+	falls := &gavelv1.Scoring{Falls: true}
+	for name, c := range map[string]struct {
+		build *gavelv1.Build
+		want  string
+	}{
+		"bids above the maximum": {&gavelv1.Build{Bids: 2, Reveals: 2, Opened: []*gavelv1.Bid{{Price: 1_300_000}, {Price: 1_100_000}}},
+			"you offered a builder at most 0.5 credits, and the lowest bid was 1.1: give --max-price 1.1 or more"},
+		"a negative score": {&gavelv1.Build{Scoring: falls, Bids: 1, Reveals: 1, Opened: []*gavelv1.Bid{{Price: 400_000, Score: new(int64(-1))}}},
+			"you offered a builder 0.5 credits, and the offer falls each minute: offer more with --max-price, or give a smaller --worth-per-minute"},
+		"all passed": {&gavelv1.Build{Passes: 6},
+			"6 invited workers declined the build. A worker's log has the reason, such as inputs that do not fit on its disk"},
+		"expired after auctions": {&gavelv1.Build{Verdict: "expired", OpenedMillis: 5},
+			"in each auction the workers were busy, or their answers came too late: see whether they are present with gavel worker list, and submit the build again"},
+		"no answer":                    {&gavelv1.Build{}, late},
+		"no answer in a score auction": {&gavelv1.Build{Scoring: falls}, late},
+		"bids that were not opened":    {&gavelv1.Build{Bids: 2, Passes: 1}, late},
+		"a cheap bid was passed over":  {&gavelv1.Build{Bids: 1, Reveals: 1, Opened: []*gavelv1.Bid{{Price: 500_000, Skipped: true}}}, ""},
+		"expired in the queue":         {&gavelv1.Build{Verdict: "expired"}, ""},
+		"expired without workers":      {&gavelv1.Build{Verdict: "expired", OpenedMillis: 5, Reason: build.ReasonNoWorkers}, ""},
+		"a private pool":               {&gavelv1.Build{House: true}, ""},
+		"a rate pool":                  {&gavelv1.Build{Lane: "rate", Opened: []*gavelv1.Bid{{Price: 600_000}}}, ""},
+	} {
+		c.build.Verdict, c.build.MaximumPrice = cmp.Or(c.build.Verdict, "no-bids"), int64(escrow.One)/2
+		if got := noBidAdvice(c.build); got != c.want {
+			t.Errorf("%s:\ngot  %s\nwant %s", name, got, c.want)
+		}
 	}
 }
 

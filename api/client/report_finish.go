@@ -7,7 +7,9 @@ import gavelv1 "gavel/api/gavel/v1"
 // a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
-	Worth  int64 `json:"worth"`  // in micro-credits; the winner is paid Worth minus Report.Reference
+	// Worth is in micro-credits. Worth minus Report.Reference is the auction's price. In a pool that pays by time, that
+	// price is for the declared size, and Report.Bill has the pay for the time that the run took.
+	Worth int64 `json:"worth"`
 }
 
 func finishOf(b *gavelv1.Build) *Finish {
