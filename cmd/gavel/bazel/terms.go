@@ -45,11 +45,10 @@ func (f *OrderFlags) addSpeed(c *cobra.Command) {
 
 // addAmounts adds the flags for validators and credits.
 func (f *OrderFlags) addAmounts(c *cobra.Command, noTotal string) {
-	f.maxPrice.Value = client.DefaultMaxPrice
 	flags := c.Flags()
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
-	flags.Var(&f.maxPrice, "max-price", "the most that the winner of an action is paid, in credits")
-	flags.Var(&f.budget, "budget", "the most that one action costs, in credits (default: --max-price and all fees)")
+	flags.Var(&f.maxPrice, "max-price", "the most that one run of an action earns, in credits; a lower price shortens the time limit (default: the pay for a run until its time limit; 10 in a pool that does not pay by time)")
+	flags.Var(&f.budget, "budget", "the most that one action costs, in credits; a lower budget shortens the time limit (default: enough for all its runs until that limit, and the fees)")
 	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
 }
 

@@ -13,6 +13,7 @@
 //	status.go          gavel status
 //	status_page.go     the full report of one build
 //	status_auction.go  the bids, the winner and the price in that report
+//	status_bill.go     the bill in that report
 //	builds.go          gavel builds
 //	cancel.go          gavel cancel
 //	diff.go            gavel diff of a build's results, of files or of directories

@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -36,19 +37,39 @@ func (r reportPrinter) auctionRows() (outcome, bids string) {
 // outcomeCommand returns the command that waits for the end of a batch pool's epoch, and shows its prices.
 func outcomeCommand(pool string) string { return "gavel pool show " + pool + " --wait" }
 
-// award returns one line with the auction's winner, its bid and its payment.
+// award returns one line with the auction's winner, its bid and the price. The closing summary cuts a line that is longer
+// than about 70 characters.
 func (r reportPrinter) award() string {
-	how := "won with a bid of"
+	how := "won"
 	switch {
 	case slices.ContainsFunc(r.Bids, func(b client.Bid) bool { return b.Defaulted }):
-		how = "took over with a bid of"
+		how = "took over"
 	case r.drawn():
-		how = "was drawn with a bid of"
+		how = "was drawn"
 	case r.Finish != nil:
-		how = "won by its score with a bid of"
+		how = "won by its score"
 	}
-	return fmt.Sprintf("%s %s %s, and %s", r.Winner, how, escrow.Credits(*r.Price), r.describePayment())
+	switch rate := r.BuilderRate; {
+	case rate == nil:
+		return fmt.Sprintf("%s %s with a bid of %s, and %s", r.Winner, how, r.winningBid(), r.describePayment())
+	case *r.Payment <= 0, rate.Flat != 0, rate.Basis == display.OwnBid, rate.Basis == display.AuctionPrice:
+		return fmt.Sprintf("%s %s with %s, and %s", r.Winner, how, r.winningBid(), r.describePayment())
+	case rate.Basis == display.ValidatorsRate:
+		return fmt.Sprintf("%s %s with %s; it gets the highest rate, %s", r.Winner, how, r.winningBid(), rate.Price)
+	default:
+		return fmt.Sprintf("%s %s with %s; %s is %s", r.Winner, how, r.winningBid(), rate.Basis, rate.Price)
+	}
 }
+
+// winningBid returns the winner's bid, as a rate if the pool pays by time.
+func (r reportPrinter) winningBid() string {
+	if i := slices.IndexFunc(r.Bids, func(b client.Bid) bool { return b.Worker == r.Winner }); i >= 0 {
+		return bidText(&r.Bids[i])
+	}
+	return escrow.Credits(*r.Price).String()
+}
+
+func bidText(b *client.Bid) string { return display.BidText(b.Price, escrow.Credits(b.Rate)) }
 
 // drawn reports whether the builder was drawn at random among the best bids. That takes at least three bids, because
 // one bid stays out of the draw and sets the price.
@@ -63,6 +84,7 @@ func (r reportPrinter) describePayment() string {
 		return fmt.Sprintf("pays %s", escrow.Credits(-paid))
 	case paid == 0:
 		return "is paid nothing"
+	case r.BuilderRate != nil: // the settlement has scaled the auction's price by the time
 	case paid == r.Ceiling:
 		rule = "the ceiling, "
 	case r.Finish != nil, paid != r.MaxPrice-*r.Reference:
@@ -94,13 +116,21 @@ func (r reportPrinter) writeScores(term *cli.Terminal) {
 		return 1
 	}
 	slices.SortStableFunc(bids, func(a, b client.Bid) int { return cmp.Or(lost(a)-lost(b), cmp.Compare(*b.Score, *a.Score)) })
-	t := ui.NewTable("worker", "bid", "finish", "score", "")
+	titles := []string{"worker", "bid", "finish", "score", ""}
+	if r.BuilderRate != nil {
+		titles = slices.Insert(titles, 1, "rate")
+	}
+	t := ui.NewTable(titles...)
 	for _, b := range bids[:min(len(bids), maxScoreRows)] {
 		note := r.remark(&b)
 		if b.Worker == r.Winner {
 			note = "won" + note
 		}
-		t.Row(b.Worker, escrow.Credits(b.Price), ui.Took(b.FinishMillis), escrow.Credits(*b.Score), strings.TrimPrefix(note, ", "))
+		row := []any{b.Worker, escrow.Credits(b.Price), ui.Took(b.FinishMillis), escrow.Credits(*b.Score), strings.TrimPrefix(note, ", ")}
+		if r.BuilderRate != nil {
+			row = slices.Insert(row, 1, any(escrow.Credits(b.Rate)))
+		}
+		t.Row(row...)
 	}
 	term.Print("")
 	_ = t.Print(term) // as with term.Print, a terminal that fails does not change the result
@@ -110,6 +140,10 @@ func (r reportPrinter) writeScores(term *cli.Terminal) {
 	term.Print("")
 	term.Print("%s finished in %s, which is worth %s", r.Winner, ui.Took(r.Finish.Millis), escrow.Credits(r.Finish.Worth))
 	term.Print("that worth less the next score, %s, is %s", escrow.Credits(*r.Reference), escrow.Credits(r.Finish.Worth-*r.Reference))
+	if r.BuilderRate != nil {
+		term.Print("that price and the bids are for the expected time, %s, and %s is paid for the time of the run", ui.Took(r.ExpectedMillis), r.Winner)
+		term.Print("%s", r.BuilderRate)
+	}
 }
 
 // remark returns a note for a bid that defaulted, was passed over, or offered an existing result. For any other bid it
@@ -133,17 +167,28 @@ func promise(b *client.Bid) string {
 	if b.Score == nil {
 		return ""
 	}
+	if b.Rate > 0 { // the score follows from the price, so the reader needs both
+		return fmt.Sprintf(" (%s for the expected time) to finish in %s, a score of %s", escrow.Credits(b.Price), ui.Took(b.FinishMillis), escrow.Credits(*b.Score))
+	}
 	return fmt.Sprintf(" to finish in %s, a score of %s", ui.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
 // writeWorth prints a line that explains an unusual payment to the builder. A payment is unusual if it depends on the
 // builder's speed, if the auction's price limit has capped it, or if it is negative.
 func (r reportPrinter) writeWorth(term *cli.Terminal) {
+	timed := r.BuilderRate != nil
 	if f := r.Finish; f != nil && r.Reference != nil {
-		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
-			ui.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+		took, worth, next := ui.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference)
+		if timed {
+			term.Print("  it finished in %s, which is worth %s; less the next score, %s, the price of the expected time is %s", took, worth, next, worth-next)
+		} else {
+			term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s", took, worth, next, worth-next)
+		}
+		if timed && r.Ceiling > 0 && escrow.Credits(r.Ceiling) < worth-next {
+			term.Print("  few workers were free, so that price is cut to the ceiling, %s", escrow.Credits(r.Ceiling))
+		}
 	}
-	if r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
+	if !timed && r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
 		term.Print("  few workers were free, so it was paid the ceiling, %s", escrow.Credits(r.Ceiling))
 	}
 	if r.Payment != nil && *r.Payment < 0 {

@@ -113,7 +113,7 @@ func (r reportPrinter) write(term *cli.Terminal) error {
 			term.Print("  ask of %s: %s for a core-second", x.Worker, escrow.Credits(x.Price))
 			continue
 		}
-		term.Print("  bid of %s: %s%s%s", x.Worker, escrow.Credits(x.Price), promise(&x), r.remark(&x))
+		term.Print("  bid of %s: %s%s%s", x.Worker, bidText(&x), promise(&x), r.remark(&x))
 	}
 	if r.Passes > 0 {
 		term.Print("  %s", declined(r.Passes))
@@ -325,7 +325,7 @@ func (r reportPrinter) wages() string {
 	case r.Lane == build.LaneLease.String() && len(r.Bids) == 0:
 		return ", which is leased"
 	}
-	return fmt.Sprintf(", which asked for %s and was paid %s", escrow.Credits(*r.Price), escrow.Credits(*r.Payment))
+	return fmt.Sprintf(", which asked for %s and was paid %s", r.winningBid(), escrow.Credits(*r.Payment))
 }
 
 // writeVaried prints whether the result changed when the validators varied the build's environment (--vary).
@@ -433,46 +433,4 @@ func (r reportPrinter) writeExpected(term *cli.Terminal, delivered bool) {
 			term.Print("  %s %s equal the published %s", diff.QuoteWhole(x.Path), term.Paint(cli.Red, "does NOT"), x.Digest)
 		}
 	}
-}
-
-// writeBill prints the bill of a build in a rate pool: the pay for each run, the other payments, and the cost of the
-// request's earlier tries.
-func (r reportPrinter) writeBill(term *cli.Terminal) {
-	if r.Bill == nil {
-		r.writeCost(term)
-		return
-	}
-	term.Print("  the bill, as rate × cores × (time + the pool's fixed part):")
-	for _, l := range r.Bill.Lines {
-		term.Print("    %-9s %s: %s", l.Role, l.Worker, r.Bill.Product(l))
-	}
-	total := r.Bill.Total
-	for _, other := range r.Bill.Others {
-		term.Print("    other     %s: %s", other.Text(), escrow.Credits(other.Amount))
-	}
-	for _, try := range r.Replaces {
-		if try.Overview == nil || try.Overview.Cost == nil {
-			continue
-		}
-		word := "earlier"
-		if try.Stopped() {
-			word = "stopped"
-		}
-		term.Print("    %-9s build %s: %s", word, client.ShortID(try.Build), escrow.Credits(*try.Overview.Cost))
-		total += *try.Overview.Cost
-	}
-	term.Print("    total     %s credits", escrow.Credits(total))
-}
-
-// writeCost prints the cost of a request whose pool has no itemised bill.
-func (r reportPrinter) writeCost(term *cli.Terminal) {
-	if r.Overview == nil || r.Overview.Cost == nil || r.Payment == nil || *r.Overview.Cost <= 0 {
-		return
-	}
-	cost, builder := escrow.Credits(*r.Overview.Cost), escrow.Credits(max(0, *r.Payment))
-	rest := "the validators and other fees"
-	if len(r.Replaces) > 0 {
-		rest = "the validators, other fees and earlier tries"
-	}
-	term.Print("  it cost %s credits: %s for the builder, and %s for %s", cost, builder, cost-builder, rest)
 }

@@ -135,9 +135,9 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	f.set = flags
 	cli.FarmFlag(c, &f.Farm)
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
-	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the builder is paid, in credits")
-	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute")
-	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
+	flags.Var(new(cli.Credits), "max-price", "the most that one run earns, in credits; a lower price shortens the time limit (default: the pay for a run until its time limit; 10 in a pool that does not pay by time)")
+	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute (--max-price is then at least 10 by default)")
+	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits; a lower budget shortens the time limit (default: enough for the builder and the validators to run until that limit, and the fees)")
 	flags.String("pool", "", "the pool that runs the build (default: the farm's default pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the highest --priority of the builds behind yours")
 	cli.KeyFlag(c, &f.Key)
@@ -149,8 +149,8 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	f.onUnverified.add(c)
 	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.Duration("expect-time", 0, "how long you expect the command to run; sellers charge for this time (default: the time of your earlier builds)")
-	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: 1 in a rate pool or under sandbox profile 2, otherwise all)")
+	flags.Duration("expect-time", 0, "how long you expect the command to run; a run that takes four times as long is stopped, paid and submitted again (default: the time of your earlier builds in this project; a first build may take its whole --timeout)")
+	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: 1 in a pool that pays by time or under sandbox profile 2, otherwise all)")
 }
 
 // checkedOrder makes an order from the command line, and warns about common mistakes.

@@ -10,6 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/market"
+	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
@@ -88,6 +89,7 @@ func (n *narrator) auction(b *gavelv1.Build) {
 	if b.House || b.Lane == build.LaneRate.String() || b.Winner != "" && b.Bids == 0 {
 		if b.Winner != "" {
 			n.once("winner "+b.Winner, "%s", appointment(b))
+			n.builderRate(b)
 		}
 		return
 	}
@@ -104,8 +106,20 @@ func (n *narrator) auction(b *gavelv1.Build) {
 		return
 	}
 	n.once("winner "+b.Winner, "%s", describeWin(b))
-	if capped(b) { // the farm shows the ceiling only after the verdict, so the award may have been told without it
+	switch { // the farm shows the ceiling only after the verdict, so the award may have been told without it
+	case capped(b) && display.PaidByTime(b):
+		n.once("ceiling", "few workers were free, so the auction has a ceiling: the price of the expected time is at most %s", escrow.Credits(b.Ceiling))
+	case capped(b):
 		n.once("ceiling", "few workers were free, so the auction has a ceiling: %s is paid at most %s", b.Winner, escrow.Credits(b.Ceiling))
+	}
+	n.builderRate(b)
+}
+
+// builderRate reports the builder's rate and its terms, in a pool that pays by time. In a score auction the rate is known
+// only after the verdict.
+func (n *narrator) builderRate(b *gavelv1.Build) {
+	if rate := display.BuilderRateOf(b); rate != nil && (b.Verdict != "" || !b.GetScoring().GetFalls()) {
+		n.once("rate "+b.Winner, "%s", rate)
 	}
 }
 
@@ -129,7 +143,7 @@ func appointment(b *gavelv1.Build) string {
 	case build.LaneBatch.String():
 		return fmt.Sprintf("%s builds it: in epoch %d it had the lowest ask that could take it", b.Winner, b.Epoch)
 	case build.LaneRate.String():
-		return fmt.Sprintf("%s builds it, at a rate of %s for a core-second", b.Winner, escrow.Credits(b.Rate))
+		return fmt.Sprintf("%s builds it: it asked for %s", b.Winner, display.BidText(b.Price, display.BidRate(b, b.Price)))
 	case build.LaneLease.String():
 		return fmt.Sprintf("%s builds it, without an auction, because it is leased", b.Winner)
 	case build.LaneLottery.String():
@@ -228,18 +242,28 @@ func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavel
 	}
 }
 
-// describeWin returns a message with an auction's winner and the amount that it will be paid.
+// describeWin returns a message with an auction's winner and its bid. If the pay does not depend on the time of the run,
+// the message also has the amount that the winner will be paid.
 func describeWin(b *gavelv1.Build) string {
-	if len(b.Defaulted) > 0 && !b.GetScoring().GetFalls() { // a default raises the price only as far as the rules say
-		return fmt.Sprintf("%s takes over: it asked for %s and will be paid at most %s", b.Winner, escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
+	falls, bid := b.GetScoring().GetFalls(), display.BidText(b.Price, display.BidRate(b, b.Price))
+	switch {
+	case len(b.Defaulted) == 0 || falls:
+	case display.PaidByTime(b):
+		return fmt.Sprintf("%s takes over: it asked for %s", b.Winner, bid)
+	default: // a default raises the price only as far as the rules say
+		return fmt.Sprintf("%s takes over: it asked for %s and will be paid at most %s", b.Winner, bid, escrow.Credits(b.MaximumPrice-b.Reference))
 	}
 	how, price, rival := "won", "second", "other "+cmp.Or(b.DomainKind, "operator")
 	if chance := b.GetScoring().GetChance(); chance > 1 && b.Bids > 2 { // one bid stays out of the draw, and sets the price
 		how, price, rival = fmt.Sprintf("was drawn among at most %d best bids", min(chance, b.Bids-1)), "next", "bid outside the draw"
 	}
-	head := fmt.Sprintf("%s %s, out of %s: it asked for %s and will be paid", b.Winner, how, words.Count(b.Bids, "sealed bid"), escrow.Credits(b.Price))
-	falls := b.GetScoring().GetFalls()
+	won := fmt.Sprintf("%s %s, out of %s: it asked for %s", b.Winner, how, words.Count(b.Bids, "sealed bid"), bid)
+	head := won + " and will be paid"
 	switch {
+	case display.PaidByTime(b) && falls:
+		return won + ", and its pay depends on when it finishes"
+	case display.PaidByTime(b):
+		return won
 	case capped(b):
 		return fmt.Sprintf("%s the ceiling, %s", head, escrow.Credits(b.Ceiling))
 	case falls && b.Reference == 0:

@@ -94,11 +94,23 @@ can write to.
     tools of the machine that builds (--image host).
 
 Who builds, and what you pay:
-  - Workers bid for the build. The lowest bid wins, and is paid the second
-    price: the lowest bid of another operator, and --max-price at most.
+  - You pay the builder and each validator for the time of its run, at a rate
+    for each core-second. A build gets 1 CPU without --cpus.
+  - Workers bid their rates, and the lowest bid wins. Its rate is the second
+    price, which is the lowest bid of another operator, plus pay for the
+    validations that the winner gives up. Validators earn the pool's rate, and
+    no builder's rate is higher.
+  - The farm expects the time of your earlier builds of COMMAND, or that of
+    --expect-time. A run that takes four times as long, and at least 10 s, is
+    stopped and paid. gavel then submits the build again with a longer time. A
+    command's first build may take its whole --timeout, unless you give --pool
+    rate, --verify never or --worth-per-minute.
+  - --max-price is the most that one run earns. A run that has used it up is
+    stopped, so a lower price shortens the time limit.
   - With --worth-per-minute a worker that promises to be faster wins although it
-    asks for more. It is paid by the time that it really took, down to nothing.
-    A terminal then shows the bids with their promised times and scores.
+    asks for more. It earns a flat amount for its speed, and a late finish
+    lowers its pay. A terminal then shows the bids with their promised times and
+    scores.
   - As many machines as --validators says, drawn at random from other operators,
     build it again. With --verify 5% this happens to 5 % of the builds, chosen
     by lot, and the others stay unverified. --verify never is for tests, and
@@ -108,23 +120,25 @@ Who builds, and what you pay:
     and you still get the right result. In a small private farm the majority
     decides.
   - --budget is the most that you pay for everything. It is taken from your
-    account first, and you get back what is left.
+    account first, and you get back what is left. A lower budget shortens the
+    time limit too.
   - In a batch pool the price is fixed when the epoch ends, which can be after
     you have the result. gavel pool show POOL --wait shows the outcome.
   - In a lottery pool the builder earns a fixed fee, and you need a ticket
     (gavel ticket buy).
-  - In a rate pool (--pool rate) you pay builder and validators for their time.
-    The farm expects the time of your earlier builds of COMMAND, or that of
-    --expect-time. A build that runs several times as long is stopped and paid,
-    and gavel submits it again with a longer time. It gets 1 CPU without --cpus.
+  - In a rate pool (--pool rate) the workers state their rates in advance, so
+    the build needs no auction of its own. A --max-price or --budget that is too
+    low for the whole time limit is refused there.
+  - In a lease pool the builder is paid the second price for the whole build,
+    and each validator a fixed fee.
   - gavel quote, with the same arguments, says what a build will cost.
 
 With --vary, each validator builds once more in another environment and finds
 out which part of it changes the result: build path, host name, user id, umask,
 locale (one that most images do not have, so programs use plain C), time zone,
 clock, number of CPUs, directory order, and address randomisation, which is
-switched off. This does not change the verdict. You pay one more validator's fee
-for each such build.
+switched off. This does not change the verdict. You pay each such validator
+for one more run.
 
 With --expect PATH=sha256:HEX you name the digest that somebody published for an
 output. The report, the transcript and the log then say whether the farm's

@@ -47,8 +47,8 @@ func WaitCommand() *cobra.Command {
 With --json it prints one line for each build, in the order in which you name
 them, with the same content as gavel status --json.
 
-If a rate pool stops a build because it runs far longer than expected, wait
-submits it again with a longer time, as gavel submit does, and shows that build.
+If the pool stops a build because it runs far longer than expected, wait submits
+it again with a longer time, as gavel submit does, and shows that build.
 
 Exit status: that of gavel submit. With several builds it is the worst of them,
 and 1 is worse than 3. It is 3 if --timeout is over, and 130 if you interrupt
