@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -20,6 +21,7 @@ const bidsWidthPercent = 98
 type bidChart struct {
 	Summary  string // who won, and which price follows
 	Scored   bool   // the bars are scores, and the highest wins
+	InRates  bool   // the amounts are prices of a core-second
 	Passes   int    // invited workers that declined to bid
 	Bars     []bidBar
 	Levels   []bidLevel
@@ -28,7 +30,9 @@ type bidChart struct {
 
 // bidBar is the bar of one bid. Left and Width are percentages of the chart's width.
 type bidBar struct {
-	*gavelv1.Bid // nil if the bid is sealed
+	*gavelv1.Bid                // nil if the bid is sealed
+	Shown        escrow.Credits // its price, or its rate if the chart is InRates
+	Rate         escrow.Credits // 0 unless the pool pays by time
 	Mark         bidMark
 	Left, Width  int64
 }
@@ -43,6 +47,7 @@ var passedOver = bidMark{"out", "passed over"}
 type bidLevel struct {
 	Class, Name string
 	Amount, At  int64
+	Shown       escrow.Credits // Amount, or its rate if the chart is InRates
 }
 
 // Many reports whether the chart has so many bars that they need two columns.
@@ -76,7 +81,11 @@ func chartOfBids(view *gavelv1.Build, record *build.Build) *bidChart {
 		return nil
 	}
 	a := auctioned{view, record}
-	c := &bidChart{Scored: a.scored(), Passes: len(record.Passed), Bars: a.openedBars()}
+	c := &bidChart{Scored: a.scored(), InRates: a.inRates(), Passes: len(record.Passed), Bars: a.openedBars()}
+	for i := range c.Bars {
+		b := &c.Bars[i]
+		b.Shown, b.Rate = a.shown(b.Price), display.BidRate(view, b.Price)
+	}
 	rival := slices.ContainsFunc(c.Bars, func(b bidBar) bool { return b.Mark.Class == "second" })
 	c.Summary, c.Levels = a.summary(rival), a.levels(rival)
 	shut := bidMark{"sealed", "sealed"}
@@ -190,6 +199,9 @@ func (a auctioned) worthName() string {
 // price and the price ceiling. The argument `rival` is true if one of the shown bids is exactly at the second price, or
 // at the second score in a score auction.
 func (a auctioned) levels(rival bool) (levels []bidLevel) {
+	if a.inRates() {
+		return a.rateLevels()
+	}
 	switch {
 	case a.Winner == "", a.scored() && (a.Verdict == "" || !rival):
 	case a.scored():
@@ -202,11 +214,18 @@ func (a auctioned) levels(rival bool) (levels []bidLevel) {
 	if a.ceiling() > 0 && !a.scored() {
 		levels = append(levels, bidLevel{Class: "ceiling", Name: "ceiling", Amount: a.ceiling()})
 	}
+	for i := range levels {
+		levels[i].Shown = escrow.Credits(levels[i].Amount)
+	}
 	return levels
 }
 
 func (a auctioned) summary(rival bool) string {
 	switch {
+	case a.Winner != "" && a.inRates():
+		return a.award() + a.timedPay()
+	case a.Winner != "" && display.PaidByTime(a.Build):
+		return a.award() + a.price(rival) + a.timedPay()
 	case a.Winner != "":
 		return a.award() + a.price(rival) + a.payment()
 	case a.Verdict != "" && a.Bids == 0:
@@ -229,16 +248,19 @@ func (a auctioned) award() string {
 	case !a.scored() && a.Reference > 0 && a.score(&gavelv1.Bid{Price: a.Price}) == a.Reference:
 		how = "won a tie"
 	}
-	return fmt.Sprintf("%s %s with a bid of %s.", a.Winner, how, escrow.Credits(a.Price))
+	return fmt.Sprintf("%s %s with a bid of %s.", a.Winner, how, display.BidText(a.Price, display.BidRate(a.Build, a.Price)))
 }
 
 func (a auctioned) price(rival bool) string {
-	contested := rival || a.Reference > 0
+	contested, price := rival || a.Reference > 0, "price"
+	if display.PaidByTime(a.Build) {
+		price = "price of the expected time"
+	}
 	switch {
 	case a.scored() && contested:
-		return fmt.Sprintf(" The price is the value of its finish less the %s, %s.", a.referenceName(), escrow.Credits(a.Reference))
+		return fmt.Sprintf(" The %s is the value of its finish less the %s, %s.", price, a.referenceName(), escrow.Credits(a.Reference))
 	case a.scored():
-		return " No other " + a.DomainKind + " competed with a score above 0, so the price is the value of its finish."
+		return " No other " + a.DomainKind + " competed with a score above 0, so the " + price + " is the value of its finish."
 	case contested && a.hasSuccessor() && a.State == build.Settled.String() && a.Payment != a.worth()-a.Reference:
 		return fmt.Sprintf(" The %s is %s, but a default raises the price only as far as the successor's bid.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
 	case contested:

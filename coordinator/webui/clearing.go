@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"gavel/internal/display"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
@@ -26,12 +27,13 @@ type offer struct {
 type clearing struct {
 	Title   string
 	Build   []byte // of an auction
+	Unit    string // what the prices are for: "a build" or "a core-second"
 	Units   uint64
 	Reserve escrow.Credits
 	Offers  []offer // the cheapest first
 	LeftOut int     // bids that could not win, and so are no supply
-	// Payments has one sentence for each winner in the table, which says what the winner is paid and why. It is set only
-	// for the auction of a batch pool, which sells many builds at once.
+	// Payments has one sentence for each winner in the table, which says what the winner is paid and why. It is set for
+	// the auction of a batch pool, which sells many builds at once, and for a build that is paid by time.
 	Payments []string
 }
 
@@ -40,7 +42,7 @@ type clearing struct {
 func (p *poolMarket) lotClearing(lot int) *clearing {
 	last := p.Market.Epoch.Last
 	l, _ := last.Lot(lot)
-	c := &clearing{Title: fmt.Sprintf("Epoch %d, lot %d", last.Number, lot), Units: l.Units, Reserve: last.Reserve}
+	c := &clearing{Title: fmt.Sprintf("Epoch %d, lot %d", last.Number, lot), Unit: p.Unit(), Units: l.Units, Reserve: last.Reserve}
 	for i, a := range l.Asks {
 		c.Offers = append(c.Offers, offer{p.Name(a.Worker), a.Price, a.Capacity, a.Given, l.Paid[i] / escrow.Credits(max(1, a.Given))})
 		if a.Given > 0 && i < maxOffers {
@@ -51,12 +53,15 @@ func (p *poolMarket) lotClearing(lot int) *clearing {
 }
 
 // wasAuctioned reports whether an auction set the pay of a build's builder. A builder that was drawn or leased has made
-// no bid.
-func wasAuctioned(b loggedBuild) bool { return b.Priced() && !b.Build.Posted && len(b.Build.Bids) > 0 }
+// no bid, and the builder of a result that nobody could confirm earns only its own bid.
+func wasAuctioned(b loggedBuild) bool {
+	unconfirmed := b.Build.Verdict == build.NonDeterministic || b.Build.Verdict == build.EnvironmentDependent
+	return b.Priced() && !b.Build.Posted && len(b.Build.Bids) > 0 && !unconfirmed
+}
 
 // auctionClearing returns the outcome of a build's auction. The build's builder must have been paid.
 func auctionClearing(b loggedBuild) *clearing {
-	c := &clearing{Title: "The last auction", Build: b.Build.ID[:], Units: 1, Reserve: b.Build.Terms.Reserve}
+	c := &clearing{Title: "The last auction", Build: b.Build.ID[:], Unit: "a build", Units: 1, Reserve: b.Build.Terms.Reserve}
 	for i, bid := range b.Build.Bids {
 		o := offer{Worker: b.Name(bid.Worker), Price: bid.Price, Capacity: 1}
 		if i == int(b.Build.Winner) {
@@ -71,7 +76,25 @@ func auctionClearing(b loggedBuild) *clearing {
 		}
 	}
 	slices.SortStableFunc(c.Offers, func(a, b offer) int { return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.Sold, a.Sold)) })
+	if b.Pool.PaysByTime() {
+		c.toRates(b)
+	}
 	return c
+}
+
+// toRates turns the prices of an auction for a declared size into prices of a core-second.
+func (c *clearing) toRates(b loggedBuild) {
+	rules, size, pay := &b.Pool.Rate, b.Build.Terms.Size, b.Build.BuilderPay(&b.Pool)
+	c.Unit, c.Reserve = "a core-second", rules.ValidatorRate
+	for i := range c.Offers {
+		o := &c.Offers[i]
+		o.Price = build.RateOfPrice(o.Price, rules.Work(size, size.Millis))
+		if o.Sold > 0 {
+			o.Paid = pay.Rate()
+			rate := display.BuilderRate{Price: pay.SecondPrice, Basis: display.AuctionPrice, Forgone: pay.Forgone, Flat: pay.Flat}
+			c.Payments = []string{fmt.Sprintf("%s won, and %s", o.Worker, &rate)}
+		}
+	}
 }
 
 // Cheapest returns the offers that the table lists.
@@ -94,7 +117,7 @@ func (c *clearing) Chart() *chart {
 	if c.Reserve/2 <= maximum {
 		maximum = max(maximum, c.Reserve)
 	}
-	drawn := newChart(c.Title+": demand and supply, in credits over builds", 0, max(end, units+1), maximum)
+	drawn := newChart(c.Title+": demand and supply, in credits "+c.Unit+" over builds", 0, max(end, units+1), maximum)
 	for x := int64(0); x <= drawn.to; x += roundStep(drawn.to / 2) {
 		drawn.mark(x, strconv.FormatInt(x, 10))
 	}

@@ -22,7 +22,7 @@ type payment struct {
 	Purpose, From string
 	To            []string
 	Amount        int64 // of each
-	Width         int64 // of all, as a percentage of the escrow
+	Width         int64 // of all, as a percentage of what escrow has paid; 0 for no bar
 }
 
 // paymentsOf groups the transfers of a build that the user may see, by payer and purpose.
@@ -41,10 +41,9 @@ func paymentsOf(view *gavelv1.Build) *payments {
 		}
 	}
 	slices.SortStableFunc(p.Paid, func(x, y payment) int { return x.rank() - y.rank() })
-	for i := range p.Paid {
-		p.Paid[i].scale(p.Held)
+	for i := range p.Paid { // most of the escrow of a short build returns, so a share of the escrow would be invisible
+		p.Paid[i].scale(p.Held - p.Returned.Amount)
 	}
-	p.Returned.scale(p.Held)
 	p.Others, p.Unlisted = firstRows(p.Others)
 	p.Fines, _ = firstRows(display.Fines(view))
 	return p
@@ -76,4 +75,4 @@ func (p payment) rank() int {
 	return 1
 }
 
-func (p *payment) scale(held int64) { p.Width = max(1, scaled(p.Amount*int64(len(p.To)), held, 100)) }
+func (p *payment) scale(spent int64) { p.Width = max(1, scaled(p.Amount*int64(len(p.To)), spent, 100)) }

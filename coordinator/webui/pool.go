@@ -42,7 +42,7 @@ func (p *poolMarket) Name(id build.ID) string { return p.Names[hex.EncodeToStrin
 // When formats a farm time relative to now.
 func (p *poolMarket) When(at int64) string { return display.When(p.now, at) }
 
-// Unit returns the unit to which the pool's prices refer: "a build" or "a core-second".
+// Unit returns the unit to which the prices in the pool's index refer: "a build" or "a core-second".
 func (p *poolMarket) Unit() string {
 	if p.Rules.Batch.Metered || p.Rules.Lane == build.LaneRate {
 		return "a core-second"
@@ -61,7 +61,7 @@ var pricingWords = map[auction.Pricing]string{
 // Sentence returns a text that describes the pool's rules and settings.
 func (p *poolMarket) Sentence() string {
 	text := p.lane()
-	for _, line := range slices.Concat(display.Rate(&p.Rules), display.SpotRate(escrow.Credits(p.Pool.GetSpotRate())), display.Settings(&p.Rules)) {
+	for _, line := range slices.Concat(display.Rate(&p.Rules), display.SpotRate(&p.Rules, escrow.Credits(p.Pool.GetSpotRate())), display.Settings(&p.Rules)) {
 		text += " " + fullSentence(line)
 	}
 	return text
@@ -85,6 +85,9 @@ func (p *poolMarket) lane() string {
 			paid = "only drawn tickets are paid"
 		}
 		return fmt.Sprintf("Requesters take tickets at %s, a draw decides whose build is next, and %s.", r.Lottery.Price, paid)
+	}
+	if p.Rules.PaysByTime() {
+		return "Workers make sealed bids for each build; the lowest rate wins, and the second-lowest sets the price of a core-second."
 	}
 	return "Workers make sealed bids for each build; the cheapest wins and is paid the second-lowest price."
 }

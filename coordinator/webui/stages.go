@@ -89,10 +89,10 @@ func (w *Window) nameBuilds(v *visit, list ...shownBuild) []*gavelv1.InvocationN
 	return notes
 }
 
-// Stopped reports whether a rate pool ended the command before its timeout.
+// Stopped reports whether the pool ended the command before its timeout.
 func (b shownBuild) Stopped() bool { return b.Status == buildsize.Stopped }
 
-// Bill returns the itemised cost of a settled build in a rate pool, and nil for any other build.
+// Bill returns the itemised cost of a settled build that is paid by time, and nil for any other build.
 func (b shownBuild) Bill() *display.Bill { return display.NewBill(b.Build) }
 
 // Doing describes the current activity of a build that has no verdict yet.
