@@ -26,7 +26,7 @@ type line struct {
 	// time of all other runs of that build.
 	coreMillis, rebuildMillis int64
 	amount                    escrow.Credits // below 0 if the account paid
-	meter                     *meter         // nil unless the line pays for runs in a rate pool
+	meter                     *meter         // nil unless the line pays for runs in a pool that pays by time
 	outcome                   string         // only in a requester's line for a build
 }
 

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// meter contains the rates and times from which a statement line's amount is computed in a rate pool.
+// meter contains the rates and times from which a statement line's amount is computed in a pool that pays by time.
 type meter struct {
 	cpuMillis, fixedMillis int64
 	// The field own sums up the runs of the worker whose line this is. In a requester's line for a build, it sums up the
@@ -40,10 +40,20 @@ func (m *meter) columns(amount escrow.Credits) []string {
 	return append(out, (max(amount, -amount) - m.own.cost - m.rebuilds.cost).String())
 }
 
-// addMeters adds the paid runs of a rate pool's build to its requester's line, and to the lines of its workers.
+// builderRate returns the whole rate of a build's builder. A result that nobody has confirmed earns only the builder's own
+// ask or bid.
+func builderRate(t *build.Transcript) escrow.Credits {
+	b := &t.Build
+	if b.Verdict == build.NonDeterministic || b.Verdict == build.EnvironmentDependent {
+		return b.OwnBid(&t.Pool).Rate()
+	}
+	return b.BuilderPay(&t.Pool).Rate()
+}
+
+// addMeters adds the paid runs of a build that is paid by time to its requester's line, and to the lines of its workers.
 func (e *entryLines) addMeters(t *build.Transcript, requester raftfsm.ID) {
 	b, rules := &t.Build, &t.Pool.Rate
-	if t.Pool.Lane != build.LaneRate {
+	if !t.Pool.PaysByTime() {
 		return
 	}
 	meterOf := func(l *line) *meter {
@@ -57,10 +67,7 @@ func (e *entryLines) addMeters(t *build.Transcript, requester raftfsm.ID) {
 		a := &b.Attempts[i]
 		kind, rate, n, millis := kindOf(b, a), rules.ValidatorRate, int64(1), b.PaidMillis(&t.Pool, a)
 		if kind == kindPrice {
-			rate = b.Share
-			if b.Verdict == build.NonDeterministic || b.Verdict == build.EnvironmentDependent {
-				rate = b.Price // a result that nobody has confirmed earns the builder's own ask
-			}
+			rate = builderRate(t)
 		} else if a.State != build.AttemptOpened && a.State != build.AttemptCommitted {
 			continue
 		} else if b.VariedBy(a) != 0 {
