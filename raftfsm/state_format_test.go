@@ -27,7 +27,7 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if dataformat.Current != DataFormat {
 		t.Errorf("directories are marked with data format %d, this release writes %d", dataformat.Current, DataFormat)
 	}
-	const beside = 9 // formats without a snapshot version of their own: 7 to 15
+	const beside = 10 // formats without a snapshot version of their own: 7 to 16
 	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats+beside != DataFormat {
 		t.Errorf("snapshots have %d versions since the first release, and data formats are up to %d", formats, DataFormat)
 	}

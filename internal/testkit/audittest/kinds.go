@@ -116,6 +116,9 @@ func (w *World) terms(p *plan) build.Terms {
 		}
 		t.Budget = t.MinBudget(&w.Genesis.Params) + escrow.Credits(p.order%3)*credit
 	}
+	if pool.PaysByTime() {
+		t.Size = build.Size{Millis: 1_000, CPUMillis: 1_000}
+	}
 	if p.kind == prioritised {
 		t.Priority = credit * 3 / 2
 	}

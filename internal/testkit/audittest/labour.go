@@ -65,7 +65,11 @@ func slotOf(auction, worker raftfsm.ID) raftfsm.ID {
 func (w *World) bid(n int, k *worker, o *raftfsm.AuctionOffer) build.Command {
 	p := w.plans[o.Build]
 	r := build.Reveal{Build: o.Build, Auction: o.Auction, Price: credit + escrow.Credits((n*7+p.order)%10)*credit/4, FinishMillis: int64(500 + n)}
-	if b, _ := w.state().Build(o.Build); b.Rules.Has(build.RuleLotsOnlyIfNeeded) && p.order%3 > 0 {
+	b, _ := w.state().Build(o.Build)
+	if w.state().PoolOf(b).PaysByTime() {
+		r.Price /= 200 // a rate below the validators'
+	}
+	if b.Rules.Has(build.RuleLotsOnlyIfNeeded) && p.order%3 > 0 {
 		r.Price += escrow.Credits(n) // no two bids tie
 	}
 	r.Nonce = slotOf(o.Auction, k.ID)
@@ -144,6 +148,9 @@ func (w *World) commit(p *plan, k *worker, b *build.Build, a *build.Attempt, con
 		m = w.result(p, content, status)
 	}
 	o := build.Opening{Summary: m.Summarise(), Rows: rows, StartedWallMillis: w.clock, FinishedWallMillis: w.clock + 900 + int64(p.order%7)*100}
+	if w.state().PoolOf(b).PaysByTime() {
+		o.Work.Millis = uint32(o.FinishedWallMillis - o.StartedWallMillis)
+	}
 	o.Warm = len(b.Terms.Warm) > 0 && a.Round == build.RoundFirst
 	o.Nonce = wire.NewHasher("audittest-nonce").Fixed(a.Lease(b.ID)).Sum()
 	if v := b.VariedBy(a); v != 0 {
