@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -17,10 +16,10 @@ func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 	if err := b.w.bidder.estimates.recordDuration(id("action"), "host", 40); err != nil {
 		t.Fatal(err)
 	}
-	check := func(name, account string, declared int64, price escrow.Credits, finish int64) {
+	check := func(name string, declared int64, price escrow.Credits, finish int64) {
 		t.Helper()
 		a := auction(name)
-		a.Account, a.Size = []byte(account), &gavelv1.Size{Millis: declared}
+		a.Size = &gavelv1.Size{Millis: declared}
 		if name != "an action that it has run" && declared > 0 {
 			a.ActionDigest = a.Auction
 		}
@@ -28,24 +27,28 @@ func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 			t.Errorf("%s: %v credits and a finish of %d ms, want %v and %d after the award", name, r.Price, r.FinishMillis, price, finish)
 		}
 	}
-	check("by the time limit", "ann", 0, 6*escrow.One, 40)
-	check("by the declared time", "ann", 5000, 50_000, 5000)
-	check("an action that it has run", "ann", 5000, 50_000, 40)
-	for account, ran := range map[string]time.Duration{"ann": 19 * time.Second, "bob": 20 * time.Second} {
-		b.runner.run = taking(ran)
-		m := b.assignment(account, true)
-		m.Account, m.DeclaredMillis = []byte(account), 5000
-		if err := b.w.executor.serve(t.Context(), b.parsed(m)); err != nil {
-			t.Fatal(err)
+	check("by the time limit", 0, 6*escrow.One, 40)
+	check("by the declared time", 5000, 50_000, 5000)
+	check("an action that it has run", 5000, 50_000, 40)
+}
+
+// A stored worker with a flat price of 2 credits would never win a build of one second.
+func TestBidIsTheRateIfThePoolPaysByTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Config)
+		want   escrow.Credits
+	}{
+		"a rate":                  {func(c *Config) { c.Price, c.Rate = nil, new(Amount(12_000)) }, 24_480},
+		"a rate and a price":      {func(c *Config) { c.Rate = new(Amount(12_000)) }, 24_480},
+		"only a flat price":       {func(*Config) {}, 30_600},
+		"only an ask for batches": {func(c *Config) { c.Price, c.Ask = nil, new(Amount(escrow.One)) }, 30_600},
+	} {
+		a := auction(name)
+		a.Size, a.Work = &gavelv1.Size{Millis: 1000, CpuMillis: 2000}, 2_040_000
+		if got := newBench(t, c.change).bidOn(a).Price; got != c.want {
+			t.Errorf("%s: it bids %v, want %v", name, got, c.want)
 		}
 	}
-	b.restart()
-	check("after a longer build", "ann", 5000, 50_000, 5000)
-	check("after an overrun", "bob", 5000, 6*escrow.One, 5000)
-	if err := b.stateDB.Put(bucketOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
-		t.Fatal(err)
-	}
-	check("a day later", "bob", 5000, 50_000, 5000)
 }
 
 // Older rules refuse a promise, and the worker would forfeit its bid.
@@ -114,7 +117,7 @@ func TestRateHoldsInAuctions(t *testing.T) {
 	check := func(name string, size *gavelv1.Size, want escrow.Credits) {
 		t.Helper()
 		a := auction(name)
-		a.Account, a.Size, a.TimeoutMillis, a.Reserve = []byte("ann"), size, 3_600_000, int64(100*escrow.One)
+		a.Size, a.TimeoutMillis, a.Reserve = size, 3_600_000, int64(100*escrow.One)
 		if got := b.bidOn(a).Price; got != want {
 			t.Errorf("%s: it bids %v, want %v", name, got, want)
 		}
@@ -122,12 +125,6 @@ func TestRateHoldsInAuctions(t *testing.T) {
 	check("two cores", &gavelv1.Size{Millis: 3_000_000, CpuMillis: 2000}, 90*escrow.One)
 	check("half a core", &gavelv1.Size{Millis: 10_000, CpuMillis: 500}, 150_000)
 	check("no size", nil, 900_000)
-	l := assignment{builder: true, account: "ann"}
-	b.w.executor.noteOverrun(l, &Product{ran: time.Hour})
-	check("after a long private build", nil, 900_000)
-	l.sealTo = new(build.ID)
-	b.w.executor.noteOverrun(l, &Product{ran: 4 * time.Minute})
-	check("after an overrun of the guess", nil, 54*escrow.One)
 }
 
 func TestOneCostHoldsInBatchPoolsUnlessAPriceIsStored(t *testing.T) {

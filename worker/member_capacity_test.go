@@ -24,7 +24,7 @@ func TestNoBidForInputsThatDoNotFit(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.CacheBytes = 8 << 20 })
 	b.w.measureRoom()
 	for size, bids := range map[uint64]bool{8 << 20: true, 8<<20 + 1: false} {
-		why, err := b.w.bidder.decide(call{platform: "host", inputBytes: size, slots: 1, reserve: 1 << 40, timeoutMillis: 1000}, new(bidRecord))
+		why, err := b.w.bidder.decide(call{asked: auction("a"), platform: "host", inputBytes: size, slots: 1, reserve: 1 << 40, timeoutMillis: 1000}, new(bidRecord))
 		if err != nil || bids != (why == "") || !bids && !strings.Contains(why, "do not fit") {
 			t.Errorf("for %d bytes: %q, %v", size, why, err)
 		}

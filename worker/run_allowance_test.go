@@ -116,7 +116,7 @@ func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 	for own, says := range map[int64]bool{0: true, 1000: false} {
 		r := &sizedRunner{Runner: b.runner, allowance: allowance{cpuMillis: 1000}, ran: map[string]time.Duration{}}
 		res, err := r.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000, CPUMillis: own}})
-		if err != nil || strings.Contains(res.Detail, "limit of CPUs in this rate pool was 1:") != says {
+		if err != nil || strings.Contains(res.Detail, "limit of CPUs in this pool was 1:") != says {
 			t.Errorf("with its own limit of %d: %q, %v", own, res.Detail, err)
 		}
 	}

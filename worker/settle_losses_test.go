@@ -83,6 +83,11 @@ func TestRefillIsSentUnlessItIsOff(t *testing.T) {
 		t.Error("a repeated refill has another request id")
 	}
 
+	b.w.updateStake(&gavelv1.Standing{Index: 4, Stake: 90, Earnings: 60, Withdrawing: true}, false)
+	if len(b.w.askedRefill(nil)) > 0 {
+		t.Error("a refill takes the owner's withdrawal back")
+	}
+
 	off := newBench(t, func(c *Config) { c.RefillStake = new(false) })
 	off.w.updateStake(full, false)
 	off.w.updateStake(fined, false)

@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// spotDraft returns the draft of a build in a spot pool under the newest rules. An expected time of 0 is a first build.
+// spotDraft returns the draft of a build in a spot pool with flat fees. An expected time of 0 is a first build.
 func spotDraft(t *testing.T, expected time.Duration, maxPrice *escrow.Credits) *draft {
 	t.Helper()
 	o, err := NewOrder(t.TempDir(), []string{"true"})
@@ -22,7 +22,7 @@ func spotDraft(t *testing.T, expected time.Duration, maxPrice *escrow.Credits) *
 	rules := &build.Pool{Name: "default", Lane: build.LaneSpot}
 	d := &draft{
 		order: o, rules: rules, pool: &gavelv1.Pool{Name: rules.Name, Lane: rules.Lane.String(), Rules: wire.Encode(rules), SpotRate: int64(build.DefaultSpotRate)},
-		info:     &gavelv1.InfoResponse{Rules: uint32(build.NewestRules), AuctioneerFee: 100_000, ValidatorFee: 1_000_000, UploadFee: 1_000_000},
+		info:     &gavelv1.InfoResponse{Rules: uint32(build.RulesPaid), AuctioneerFee: 100_000, ValidatorFee: 1_000_000, UploadFee: 1_000_000},
 		estimate: o.request().EstimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}),
 	}
 	if d.terms, err = o.request().InPool(d.info, d.pool, d.estimate); err != nil {
@@ -52,7 +52,7 @@ func TestBudgetShrinksToTheBalanceBeforeThePriceDoes(t *testing.T) {
 		{new(12 * credit), 15 * credit, 0, 0},
 	} {
 		d := spotDraft(t, 9*time.Minute, c.maxPrice)
-		fits := new(Farm).fitToBalance(t.Context(), d, c.balance)
+		fits := new(Farm).fitToBalance(d, c.balance)
 		if fits != (c.budget > 0) || fits && (d.terms.Budget != c.budget || d.terms.Reserve != c.price) {
 			t.Errorf("with %v credits: fits %v, budget %v, maximum price %v", c.balance, fits, d.terms.Budget, d.terms.Reserve)
 		}

@@ -1,8 +1,8 @@
 package client
 
 import (
-	"strings"
 	"testing"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -11,7 +11,7 @@ import (
 
 // A build of two processors was quoted the price of a seller with one, and cost half as much again.
 func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
-	market, sale := new(build.Market), new(gavelv1.Build)
+	market := new(build.Market)
 	market.Epoch.Last = new(build.Clearing)
 	var workers []*gavelv1.Worker
 	for i, price := range []escrow.Credits{5_000, 8_000, 10_000, 12_000} {
@@ -19,7 +19,6 @@ func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
 		scale := uint32(1 + i/2)
 		workers = append(workers, &gavelv1.Worker{Id: id[:], Name: name, Operator: name, CpuMillis: scale * 1000, MemoryBytes: uint64(scale) << 32})
 		market.Epoch.Last.Asks = append(market.Epoch.Last.Asks, build.Ask{Worker: id, Operator: id, Price: price})
-		sale.Opened = append(sale.Opened, &gavelv1.Bid{Worker: name, Price: int64(price)})
 	}
 	for _, c := range []struct {
 		size build.Size
@@ -38,28 +37,27 @@ func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
 		if small["a"] != (c.want == 12_000) || small["d"] {
 			t.Errorf("%+v: too small are %v", c, small)
 		}
-		var q Quote
-		quoteRate(d, market, large, &q)
-		sellers := presentSellers(large, build.DomainOperator, nil, []*gavelv1.Build{sale}, nil)
-		if spot := auctionPrice(sellers, d.terms, 0); spot != c.want || q.Rate != int64(c.want) {
-			t.Errorf("%+v: the auction's price is %d, and the rate is %d", c, spot, q.Rate)
+		if got := secondAsk(d.rules, market, large); got != c.want {
+			t.Errorf("%+v: the second price is %v, want %v", c, got, c.want)
 		}
 	}
 }
 
-// A build of 50 minutes was quoted "builder 10" without a word, and the lowest bid was 60.
-func TestAQuoteNamesTheMaximumPriceThatABuildNeeds(t *testing.T) {
-	sellers := []*seller{
-		{rate: 12_000, bids: []pastBid{{720_000, build.Size{}, 600_000}}},
-		{rate: 10_000, bids: []pastBid{{600_000, build.Size{}, 600_000}}},
+// The example on the first screen of MARKET.md.
+func TestQuoteHasBothPartsOfTheBuildersRate(t *testing.T) {
+	var present []*gavelv1.Worker
+	for _, operator := range "abcdefgg" {
+		present = append(present, &gavelv1.Worker{Operator: string(operator)})
 	}
-	terms := &build.Terms{Reserve: 10 * escrow.One, TimeoutMillis: 3_600_000, Size: build.Size{Millis: 3_000_000, CPUMillis: 2000}}
-	if got := lowPriceWarning(sellers, terms); !strings.HasSuffix(got, "give --max-price 60 or more") {
-		t.Errorf("with too low a price the warning is %q", got)
+	d := timedDraft(t, 5*time.Minute)
+	q := Quote{ExpectedMillis: 300_000}
+	d.quoteTime(14_000, present, &q)
+	want := Quote{
+		ExpectedMillis: 300_000, CPUMillis: 1000, Rate: 16_000, ForgoneRate: 2_000, ValidatorRate: 20_000,
+		Builder: 4_800_320, Validators: 12_000_800, Fees: 10_000, Most: 36_011_200,
 	}
-	terms.Reserve = 60 * escrow.One
-	if got := lowPriceWarning(sellers, terms); got != "" {
-		t.Errorf("with the named price the warning is %q", got)
+	if q != want {
+		t.Errorf("got %+v, want %+v", q, want)
 	}
 }
 

@@ -181,7 +181,7 @@ func (n *nextTry) termsUnder(x fit) (*build.Terms, error) {
 		if t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() && t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(n.pool.SpotRate)) {
 			same.Budget -= cost
 		}
-		if !buildsize.LimitFollowsPrice(rules) || x == (fit{}) && same.Budget >= rules.LeastBudget(fees, t) {
+		if !buildsize.LimitFollowsPrice(rules) || x == (fit{}) && same.Validate(fees, rules) == nil {
 			return &same, nil
 		}
 		e = buildsize.Estimate{Millis: t.Size.Millis, Guess: t.SamplePPM == draw.PPM} // what is left buys a shorter limit

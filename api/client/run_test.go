@@ -18,8 +18,8 @@ func TestABudgetLimitsAllTriesTogether(t *testing.T) {
 	const cost = 2 * escrow.One
 	for budget, want := range map[escrow.Credits]escrow.Credits{least: least, least + 5*escrow.One: least + 5*escrow.One - cost} {
 		terms.Budget = budget
-		b := &gavelv1.Build{Terms: wire.Encode(&terms), RequesterName: "ann", Transfers: []*gavelv1.Transfer{{From: "ann", Amount: int64(cost)}}}
-		if next, _, err := nextTerms(b, info); err != nil || next.Budget != want {
+		b := &gavelv1.Build{Pool: "spot", Terms: wire.Encode(&terms), RequesterName: "ann", Transfers: []*gavelv1.Transfer{{From: "ann", Amount: int64(cost)}}}
+		if next, err := newNextTry(b, info); err != nil || next.terms.Budget != want {
 			t.Errorf("after a budget of %s the terms are %+v (%v), want a budget of %s", budget, next, err, want)
 		}
 	}

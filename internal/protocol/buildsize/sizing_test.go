@@ -32,7 +32,7 @@ func TestASizeMustMatchItsAction(t *testing.T) {
 		{build.Size{CPUMillis: 4000, MemoryBytes: 64 << 30, Rows: 2}, shift, []*action.Action{plain, large}, true, true},
 		{build.Size{CPUMillis: 1000, MemoryBytes: 1 << 20, Rows: 2}, shift, []*action.Action{plain, small}, false, false},
 	} {
-		flat, rate := Check(c.size, c.a, c.rows, build.LaneSpot), Check(c.size, c.a, c.rows, build.LaneRate)
+		flat, rate := Check(c.size, c.a, c.rows, &build.Pool{Lane: build.LaneLease}), Check(c.size, c.a, c.rows, &build.Pool{Lane: build.LaneRate})
 		if (flat == nil) != c.flat || (rate == nil) != c.rate {
 			t.Errorf("case %d: %v; in a rate pool %v", i, flat, rate)
 		}
@@ -77,7 +77,7 @@ func TestStoppedBuildsReachTheirTimeout(t *testing.T) {
 		pool.Rate.Multiple, pool.Rate.FloorMillis = 1+r.Uint32N(5), r.Int64N(2)*2500
 		terms := &build.Terms{Platform: "host", TimeoutMillis: 1 + r.Int64N(3_600_000), Validators: 1 + r.Uint32N(3), SamplePPM: 1 + r.Uint32N(draw.PPM)}
 		for e := (Estimate{Millis: r.Int64N(5000)}); ; {
-			if err := Declare(terms, pool, build.Size{CPUMillis: 1000}, e, Caps{}); err != nil || pool.LimitMillis(terms) <= e.Outran {
+			if err := Declare(terms, new(build.Params), pool, build.Size{CPUMillis: 1000}, e, Caps{}); err != nil || pool.LimitMillis(terms) <= e.Outran {
 				t.Fatalf("seed %d: %v, %+v after %d ms", seed, err, terms, e.Outran)
 			}
 			named, marked := Caps{}, *terms
@@ -87,8 +87,8 @@ func TestStoppedBuildsReachTheirTimeout(t *testing.T) {
 			if r.IntN(2) == 0 {
 				named.Budget = new(terms.Budget + escrow.Credits(r.IntN(2))*escrow.One)
 			}
-			named.Mark(&marked, pool)
-			found := CapsOf(&marked, pool)
+			named.Mark(&marked, new(build.Params), pool)
+			found := CapsOf(&marked, new(build.Params), pool)
 			if err := marked.Validate(new(build.Params), pool); err != nil || (found.Price == nil) != (named.Price == nil) || (found.Budget == nil) != (named.Budget == nil) {
 				t.Fatalf("seed %d: %v, %+v", seed, err, marked)
 			}
@@ -110,7 +110,7 @@ func TestABuildDeclaresItsSizeAlsoWithAGuessedTime(t *testing.T) {
 			{CPUMillis: 1000, MemoryBytes: 6 << 30}:   {Millis: 60_000, CPUMillis: 1000, MemoryBytes: 6 << 30},
 		} {
 			terms := &build.Terms{TimeoutMillis: 600_000}
-			err := Declare(terms, &build.Pool{Lane: lane}, size, Estimate{Millis: 1000, Guess: true}, Caps{})
+			err := Declare(terms, new(build.Params), &build.Pool{Lane: lane}, size, Estimate{Millis: 1000, Guess: true}, Caps{})
 			if err != nil || terms.Size != want {
 				t.Errorf("%v, %+v: the terms declare %+v, %v", lane, size, terms.Size, err)
 			}
@@ -123,10 +123,10 @@ func TestTheDefaultMemoryRaisesNoPriceInARatePool(t *testing.T) {
 		pool := &build.Pool{Lane: build.LaneRate, Rate: build.DefaultRateRules()}
 		pool.Rate.CoreBytes = coreBytes
 		plain, terms := &action.Action{}, &build.Terms{TimeoutMillis: 600_000}
-		if err := Declare(terms, pool, Of(plain, nil), Estimate{Millis: 60_000}, Caps{}); err != nil {
+		if err := Declare(terms, new(build.Params), pool, Of(plain, nil), Estimate{Millis: 60_000}, Caps{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := Check(terms.Size, plain, nil, pool.Lane); err != nil || terms.Size.MemoryBytes != want || terms.Reserve != 4_800_400 {
+		if err := Check(terms.Size, plain, nil, pool); err != nil || terms.Size.MemoryBytes != want || terms.Reserve != 4_800_400 {
 			t.Errorf("a core of %d bytes: the terms declare %+v for %v credits, %v", coreBytes, terms.Size, terms.Reserve, err)
 		}
 	}

@@ -20,7 +20,10 @@ import (
 var farmInfo = &gavelv1.InfoResponse{AuctioneerFee: 100, ValidatorFee: 1000, UploadFee: 10, Pools: []*gavelv1.Pool{
 	{Name: "spot", Lane: "spot"}, {Name: "house", Lane: "house"}, {Name: "lease", Lane: "lease"}, {Name: "lottery", Lane: "lottery"},
 	{Name: "batch", Lane: "batch", Reserve: 5000}, {Name: "metered", Lane: "batch", Reserve: 7, Metered: true},
+	{Name: "timed", Lane: "spot", SpotRate: int64(build.DefaultSpotRate), Rules: wire.Encode(timedPool)},
 }}
+
+var timedPool = (&build.Pool{Name: "timed", Lane: build.LaneSpot}).Under(build.NewestRules)
 
 func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
 	rate := &build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
@@ -48,7 +51,7 @@ func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
 		}
 		// A build of an hour is within the order unless it names a price, and never for more than its size can cost.
 		long := &build.Terms{Pool: "rate", Validators: 2, SamplePPM: 50_000, TimeoutMillis: 3_600_000}
-		if err := buildsize.Declare(long, rate, build.Size{CPUMillis: 1000}, buildsize.Estimate{Millis: 3_600_000}, buildsize.Caps{}); err != nil {
+		if err := buildsize.Declare(long, new(build.Params), rate, build.Size{CPUMillis: 1000}, buildsize.Estimate{Millis: 3_600_000}, buildsize.Caps{}); err != nil {
 			t.Fatal(err)
 		}
 		covers := func() error { return m.Order.Covers(long, new(build.Params), rate, rate, new(build.Platforms), 0) }
@@ -86,6 +89,8 @@ func TestTermsAreTheOwners(t *testing.T) {
 			rules := &build.Pool{Lane: build.LaneSpot}
 			if pool.Lane == "batch" {
 				rules = &build.Pool{Lane: build.LaneBatch, Batch: build.BatchRules{Reserve: escrow.Credits(pool.Reserve), Metered: pool.Metered}}
+			} else if pool.Name == timedPool.Name {
+				rules = timedPool
 			}
 			if err := m.Order.Covers(got, params, rules, rules, new(build.Platforms), 0); err != nil {
 				t.Errorf("%s: %v", pool.Name, err)

@@ -40,7 +40,8 @@ func Caps(o *build.StandingOrder) (c buildsize.Caps) {
 func Terms(o *build.StandingOrder, info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 	each := buildterms.Request{Action: *a, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}
 	auctioned := func(p *gavelv1.Pool) bool {
-		return p.Name == o.Pool && buildsize.Rules(p).Lane.Auctions() && !buildsize.Rules(p).PaysByTime()
+		lane, _ := build.ParseLane(p.Lane) // an unknown lane has no auctions
+		return p.Name == o.Pool && lane.Auctions() && !buildsize.Rules(p).PaysByTime()
 	}
 	if o.MaxPrice > 0 || slices.ContainsFunc(info.Pools, auctioned) { // where the default is not the pool's own
 		each.MaxPrice = &o.MaxPrice
