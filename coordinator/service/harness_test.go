@@ -340,9 +340,10 @@ func (p *project) terms(pool string) build.Terms {
 	}
 	if pool == "spot" {
 		params := build.DefaultParams()
+		t.Size = build.Size{Millis: t.TimeoutMillis, CPUMillis: 1000, MemoryBytes: uint64(p.action.Limits.MemoryBytes), Rows: uint32(p.action.Rows())}
 		t.Reserve = 10 * escrow.One
 		t.Value = auction.Constant(t.Reserve)
-		t.Budget = t.MinBudget(&params)
+		t.Budget = (&build.Pool{Lane: build.LaneSpot}).Under(build.NewestRules).LeastBudget(&params, &t)
 	}
 	return t
 }

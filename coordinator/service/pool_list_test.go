@@ -39,7 +39,7 @@ func sizedTerms(t *testing.T, cpuMillis uint32) build.Terms {
 	terms := newProject(t, "source").terms("spot")
 	terms.Validators = 2
 	terms.Size = build.Size{Millis: 1000, CPUMillis: cpuMillis}
-	terms.Budget = terms.MinBudget(new(build.DefaultParams()))
+	terms.Budget = 100 * escrow.One
 	return terms
 }
 
