@@ -41,9 +41,10 @@ gavel down. A farm of several machines takes one command on each:
   gavel up --private --machines 4   # prints a line for each other machine
   gavel up --join INVITATION        # that line
 
-A market needs six sellers. Its credits are money if it has a treasurer:
+A market begins with seven sellers: a build needs six, so any one may leave. Its
+credits are money if it has a treasurer:
 
-  gavel up --machines 7 --treasurer new
+  gavel up --machines 8 --treasurer new
   gavel up --join INVITATION --rate 0.012 --stake 100  # each seller
 
 A seller's machine says whom to pay, and stakes when the credits arrive.

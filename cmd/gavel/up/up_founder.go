@@ -66,22 +66,42 @@ func (n *newcomers) sayMarketSteps(ctx context.Context) error {
 // canBuild gives the answer of gavel cluster status for the farm's first pool.
 func (c *census) canBuild() bool { return c.takesBuilds && c.ability.CanBuild == display.AbilityYes }
 
-// lacks says why the farm cannot build. It names the missing workers and stakes, and the sellers who ask too much.
-// Otherwise it gives the farm's own reason.
+// asksTooMuch reports whether a pool leaves a worker out because of its rate.
+func asksTooMuch(w *gavelv1.Worker, pool string) bool {
+	return slices.ContainsFunc(w.LeftOut, func(why string) bool { return display.IsRateTooHigh(why, pool) })
+}
+
+// lackingSellers returns how many more sellers the first pool of a market needs for a build. An operator counts if one
+// of its workers has a stake and takes work there.
+func lackingSellers(workers []*gavelv1.Worker) int {
+	operators := map[string]bool{}
+	for _, w := range workers {
+		if w.Pool == newfarm.PoolName && w.Stake > 0 && !w.Absent && !w.Draining && !asksTooMuch(w, w.Pool) {
+			operators[w.Operator] = true
+		}
+	}
+	return max(0, new(newfarm.Settings).WorkersNeeded()-len(operators))
+}
+
+// lacks says why the farm cannot build. It counts the missing workers or sellers, and names the sellers who have too
+// little stake or ask too much. Otherwise it gives the farm's own reason.
 func (n *newcomers) lacks(c *census) string {
 	var unstaked, tooDear, reasons []string
 	for _, w := range c.workers {
 		if w.Stake < w.StakeNeeded {
 			unstaked = append(unstaked, w.Name)
 		}
-		if slices.ContainsFunc(w.LeftOut, func(why string) bool { return display.IsRateTooHigh(why, newfarm.PoolName) }) {
+		if asksTooMuch(w, newfarm.PoolName) {
 			tooDear = append(tooDear, w.Name)
 		}
 	}
 	slices.Sort(tooDear)
 	slices.Sort(unstaked)
-	if missing := (&newfarm.Settings{Private: n.Private}).WorkersNeeded() - len(c.workers); missing > 0 {
+	if missing := (&newfarm.Settings{Private: true}).WorkersNeeded() - len(c.workers); n.Private && missing > 0 {
 		reasons = append(reasons, "it needs "+words.Count(missing, "more worker"))
+	}
+	if missing := lackingSellers(c.workers); !n.Private && missing > 0 {
+		reasons = append(reasons, "it lacks "+words.Count(missing, "seller"))
 	}
 	if len(unstaked) > 0 {
 		reasons = append(reasons, "it waits for the deposit and the stake of "+strings.Join(unstaked, ", "))

@@ -16,14 +16,14 @@ import (
 func TestTheFirstMachineSaysWhatTheFarmLacks(t *testing.T) {
 	sellers := func(stakes ...int64) (all []*gavelv1.Worker) {
 		for i, stake := range stakes {
-			all = append(all, &gavelv1.Worker{Name: string(rune('a' + i)), Stake: stake, StakeNeeded: 14})
+			all = append(all, &gavelv1.Worker{Name: string(rune('a' + i)), Operator: string(rune('A' + i)), Pool: "default", Stake: stake, StakeNeeded: 14})
 		}
 		return all
 	}
 	for want, workers := range map[string][]*gavelv1.Worker{
-		"it needs 6 more workers": nil,
-		"it needs 4 more workers, and it waits for the deposit and the stake of b": sellers(14, 0),
-		"it waits for the deposit and the stake of a, f":                           sellers(0, 14, 14, 14, 14, 13),
+		"it lacks 6 sellers": nil,
+		"it lacks 5 sellers, and it waits for the deposit and the stake of b":   sellers(14, 0),
+		"it lacks 1 seller, and it waits for the deposit and the stake of a, f": sellers(0, 14, 14, 14, 14, 13),
 		"the farm's own reason": sellers(14, 14, 14, 14, 14, 14),
 	} {
 		c := &census{workers: workers, takesBuilds: true, ability: &gavelv1.PoolAbility{CanBuild: display.AbilityNo, Why: "the farm's own reason"}}
@@ -50,11 +50,22 @@ func TestThePrintedStepsSaveTheTreasurersKeyIfTheMachineHasIt(t *testing.T) {
 func TestTheFirstMachineNamesASellerWhoAsksTooMuch(t *testing.T) {
 	c := &census{pool: &gavelv1.Pool{SpotRate: 20_000}, ability: &gavelv1.PoolAbility{Why: "too few validators"}}
 	for name := range strings.FieldsSeq("ada bea cal dan eve flo") {
-		c.workers = append(c.workers, &gavelv1.Worker{Name: name})
+		c.workers = append(c.workers, &gavelv1.Worker{Name: name, Operator: name, Pool: "default", Stake: 100})
 	}
 	c.workers[0].LeftOut = []string{display.WhyRateTooHigh("other", 15_000, 10_000)}
 	c.workers[5].LeftOut = []string{display.WhyRateTooHigh("default", 30_000, 20_000)}
-	if got, want := new(newcomers).lacks(c), "it waits for flo to start again with --rate 0.02 or less"; !strings.HasPrefix(got, want) {
+	if got, want := new(newcomers).lacks(c), "it lacks 1 seller, and it waits for flo to start again with --rate 0.02 or less"; !strings.HasPrefix(got, want) {
 		t.Errorf("the farm lacks %q, want %q", got, want)
+	}
+}
+
+func TestASellerCountsOnceAndOnlyWhileSheWorks(t *testing.T) {
+	workers := []*gavelv1.Worker{
+		{Operator: "ada", Pool: "default", Stake: 100}, {Operator: "ada", Pool: "default", Stake: 100},
+		{Operator: "bea", Pool: "default", Stake: 100, Absent: true}, {Operator: "cal", Pool: "default", Stake: 100, Draining: true},
+		{Operator: "dan", Pool: "other", Stake: 100}, {Operator: "eve", Pool: "default"},
+	}
+	if got := lackingSellers(workers); got != 5 {
+		t.Errorf("the market lacks %d sellers, want 5", got)
 	}
 }

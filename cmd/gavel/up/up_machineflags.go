@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	workercmd "gavel/cmd/gavel/worker"
 	"gavel/internal/base/userinput"
+	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/node/daemon"
@@ -28,6 +29,9 @@ const (
 	machineListen = "0.0.0.0:7300"
 	// maxMachines limits the lines that the first machine prints. A larger farm uses a reusable invitation.
 	maxMachines = 64
+	// spareSellers is how many sellers a new market has beyond those that a build needs. Its founder cannot keep a seller
+	// from leaving.
+	spareSellers = 1
 	// recordName is the file of a machineRecord, and workerName the directory of the machine's worker.
 	recordName = "machine.json"
 	workerName = "worker"
@@ -105,6 +109,7 @@ func (z *farmSize) workers() int {
 	return z.Machines - z.Coordinators
 }
 
+// check refuses a size with which no farm may be founded. A farm that exists already is not checked again.
 func (z *farmSize) check() error {
 	switch {
 	case z.Machines < 2 || z.Machines > maxMachines:
@@ -116,12 +121,13 @@ func (z *farmSize) check() error {
 	}
 	needed := (&newfarm.Settings{Private: z.Private}).WorkersNeeded()
 	switch {
-	case z.workers() >= needed:
-		return nil
-	case z.Private:
+	case z.Private && z.workers() < needed:
 		return cli.Usage("a farm of %d machines could never build, because a build needs %d workers: give --machines %[2]d or more", z.Machines, needed)
+	case !z.Private && z.workers() < needed+spareSellers:
+		return cli.Usage("a market of %d machines lacks %s. A build needs %d sellers, and a new market needs %d, so that it goes on when one leaves. No worker runs beside a coordinator: give --machines %d or more, or --private for a farm without prices",
+			z.Machines, words.Count(needed+spareSellers-z.workers(), "seller"), needed, needed+spareSellers, needed+spareSellers+z.Coordinators)
 	}
-	return cli.Usage("a farm of %d machines could never build. With prices it needs %d sellers, and no worker runs beside a coordinator: give --machines %d or more, or --private for a farm without prices", z.Machines, needed, needed+z.Coordinators)
+	return nil
 }
 
 // readRecord returns an empty record if the machine has no nodes yet, or if other commands have made them.

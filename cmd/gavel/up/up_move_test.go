@@ -53,8 +53,9 @@ func openMachine(t *testing.T, dir farmdir.Dir, line string) *machine {
 		t.Fatal(err)
 	}
 	value := func(flag string) string { return c.Flags().Lookup(flag).Value.String() }
+	count, _ := c.Flags().GetInt("machines") // the command has that flag
 	m := &machine{term: cli.NewTerminal(c), Supervisor: supervisor.Supervisor{Dir: dir, Say: t.Logf, Restart: c.Flags().Changed("restart")}}
-	if err := m.open(t.Context(), c, &newfarm.Settings{Listen: value("listen")}, &machineFlags{count: 7, advertise: value("advertise")}); err != nil {
+	if err := m.open(t.Context(), c, &newfarm.Settings{Listen: value("listen")}, &machineFlags{count: count, advertise: value("advertise")}); err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
 	return m
@@ -63,7 +64,7 @@ func openMachine(t *testing.T, dir farmdir.Dir, line string) *machine {
 // The flags in a unit's file moved the coordinator back at each start.
 func TestAServicesOldFlagsUndoNoMove(t *testing.T) {
 	dir := farmdir.Dir(t.TempDir())
-	const unit = "--restart --machines 7 --listen 127.0.0.71:0 --advertise 127.0.0.71"
+	const unit = "--restart --machines 8 --listen 127.0.0.71:0 --advertise 127.0.0.71"
 	for _, start := range []struct{ line, want string }{
 		{unit, "127.0.0.71"},
 		{"--advertise 127.0.0.72", "127.0.0.72"},
@@ -90,7 +91,7 @@ func TestAServicesOldFlagsUndoNoMove(t *testing.T) {
 // The refusal came after the move, and the record of the move was lost.
 func TestARefusedStakeMovesNoCoordinator(t *testing.T) {
 	dir := farmdir.Dir(t.TempDir())
-	openMachine(t, dir, "--machines 7 --listen 127.0.0.71:0").Unlock()
+	openMachine(t, dir, "--machines 8 --listen 127.0.0.71:0").Unlock()
 	files.Write(t, string(dir), map[string]string{
 		"worker/worker.json": `{"name": "ada", "dir": ".", "key_file": "key", "endpoints": ["127.0.0.71:1"], "pool": "default", "operator": "o", "machine": "m"}`,
 	})
@@ -111,8 +112,8 @@ func TestARefusedStakeMovesNoCoordinator(t *testing.T) {
 // Such a line gave status 0, and ignored the flag.
 func TestARunningMachineFollowsWithoutOtherFlags(t *testing.T) {
 	dir := t.TempDir()
-	defer openMachine(t, farmdir.Dir(dir), "--machines 7 --listen 127.0.0.1:0").Unlock()
-	for _, flag := range []string{"--rate 0.01", "--stake 5", "--listen 127.0.0.1:0", "--machines 7", "--advertise 127.0.0.2"} {
+	defer openMachine(t, farmdir.Dir(dir), "--machines 8 --listen 127.0.0.1:0").Unlock()
+	for _, flag := range []string{"--rate 0.01", "--stake 5", "--listen 127.0.0.1:0", "--machines 8", "--advertise 127.0.0.2"} {
 		if got := refusalOf(t, dir, "--join 127.0.0.1:1 "+flag); !strings.Contains(got, strings.Fields(flag)[0]+" counts only at a start") {
 			t.Errorf("%s: the error is %q", flag, got)
 		}
@@ -121,7 +122,7 @@ func TestARunningMachineFollowsWithoutOtherFlags(t *testing.T) {
 
 // The worker of an old copy started, with the same key as the worker of the machine that had moved.
 func TestAnOldCopyStartsNoWorker(t *testing.T) {
-	m := openMachine(t, farmdir.Dir(t.TempDir()), "--machines 7 --listen 127.0.0.1:0")
+	m := openMachine(t, farmdir.Dir(t.TempDir()), "--machines 8 --listen 127.0.0.1:0")
 	defer m.Stop()
 	m.record.Awaited = nil
 	files.Write(t, string(m.Dir), map[string]string{
@@ -130,5 +131,17 @@ func TestAnOldCopyStartsNoWorker(t *testing.T) {
 	})
 	if err := m.run(t.Context()); !errors.Is(err, members.ErrOldCopy) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// A service's unit repeats the line with which its market was founded, and earlier releases founded one with six sellers.
+func TestAMarketOfSevenMachinesStartsWithItsOldLine(t *testing.T) {
+	dir := farmdir.Dir(t.TempDir())
+	openMachine(t, dir, "--machines 8 --listen 127.0.0.1:0").Unlock()
+	files.Write(t, string(dir), map[string]string{recordName: `{"flags": {"machines": "7", "listen": "127.0.0.1:0"}, "awaited": {"machines": 7, "coordinators": 1}}`})
+	m := openMachine(t, dir, "--machines 7 --listen 127.0.0.1:0")
+	defer m.Unlock()
+	if got := m.record.Awaited.workers(); got != 6 {
+		t.Errorf("the market awaits %d sellers, want 6", got)
 	}
 }

@@ -16,7 +16,9 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/internal/base/retry"
+	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/money/payments"
 	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/escrow"
@@ -126,7 +128,8 @@ func (m *machine) guideSeller(ctx context.Context) {
 type sellerState struct {
 	config       *worker.Config
 	books        *gavelv1.BooksResponse
-	needed       escrow.Credits // the stake for a build with default terms
+	needed       escrow.Credits // the stake for an ordinary build
+	lacking      int            // how many more sellers her market needs
 	highestRate  escrow.Credits // with which a worker gets work in its pool; 0 if the pool has no such limit
 	stakesItself bool           // the worker waits for credits, and then stakes them
 	farmFlag     string         // what her commands need to find her directory
@@ -146,6 +149,13 @@ func readSellerState(ctx context.Context, f *client.Farm, c *worker.Config) (*se
 		return nil, err
 	}
 	s := &sellerState{config: c, books: books, needed: escrow.Credits(self.StakeNeeded)}
+	if c.Pool == newfarm.PoolName {
+		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+		if err != nil {
+			return nil, err
+		}
+		s.lacking = lackingSellers(all.Workers)
+	}
 	for _, p := range info.Pools {
 		if p.Name == c.Pool {
 			s.highestRate = escrow.Credits(p.SpotRate)
@@ -185,6 +195,9 @@ func (s *sellerState) advice() (lines []string) {
 		add("to raise the stake: gavel worker stake %s %s%s", name, enough, s.farmFlag)
 	case stake > 0:
 		add("%s has a stake of %s credits. gavel account%s shows what it earns", name, stake, s.farmFlag)
+		if s.lacking > 0 {
+			add("the market lacks %s, so it has no builds yet. gavel cluster status%s shows when it can build", words.Count(s.lacking, "seller"), s.farmFlag)
+		}
 		if len(s.books.Treasurer) > 0 {
 			add("tell the treasurer where you want to be paid. Then gavel account payout all%s asks for your earnings", s.farmFlag)
 		}

@@ -86,6 +86,7 @@ func TestASellerIsToldHerNextStep(t *testing.T) {
 		"start it with --stake 100":                                       func(s *sellerState) { s.config.Stake = worker.Amount(5 * one) },
 		"gavel worker stake ada 100":                                      func(s *sellerState) { s.stakesItself = false },
 		"gavel account payout all --farm spare":                           func(s *sellerState) { s.books.Stake, s.farmFlag = 100*one, " --farm spare" },
+		"the market lacks 2 sellers":                                      func(s *sellerState) { s.books.Stake, s.lacking = 100*one, 2 },
 		"gavel account payout all asks":                                   func(s *sellerState) { s.books.Stake = 100 * one },
 	} {
 		s := &sellerState{

@@ -24,7 +24,7 @@ func TestUpSwitchesOnlyAPrivateFarmOfSeveralMachines(t *testing.T) {
 		{"--private=false", "has not switched: a switch changes the open leases", client.ExitFailed},
 	} {
 		dir, said := filepath.Join(t.TempDir(), "farm"), new(farmtest.SyncBuffer)
-		up := farmtest.Play(context.Background(), "up", "--machines", "7", c.private, "--farm", dir, "--listen", "127.0.0.1:0")
+		up := farmtest.Play(context.Background(), "up", "--machines", "8", c.private, "--farm", dir, "--listen", "127.0.0.1:0")
 		up.Env, up.Stderr = append(up.Env, farmtest.Under(build.RulesFair)), said
 		noError(t, up.Start())
 		t.Cleanup(func() { _, _ = up.Process.Signal(syscall.SIGTERM), up.Wait() })

@@ -198,6 +198,7 @@ const ppmPerPercent = 10_000
 // params returns the farm's parameters, without the rule for the treasury's income.
 func (s *Settings) params() build.Params {
 	p := FoundingParams()
+	p.AuctioneerFee = AuctioneerFee
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
 	timeout, _ := farmdir.ParseWorkerTimeout(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
 	p.LeaseMillis = cmp.Or(timeout, p.LeaseMillis)

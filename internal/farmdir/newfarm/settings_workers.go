@@ -16,9 +16,9 @@ func (s *Settings) Shortage(workers int) string {
 		return ""
 	}
 	needed := s.WorkersNeeded()
-	kind, more := "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
+	party, kind, more := "seller", "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
 	if s.Private {
-		kind, more = "a private farm", "make a farm with --workers %d"
+		party, kind, more = "worker", "a private farm", "make a farm with --workers %d"
 	}
 	more = fmt.Sprintf(more, needed)
 	for k := display.UsualValidators - 1; k > 0; k-- {
@@ -26,7 +26,8 @@ func (s *Settings) Shortage(workers int) string {
 			return fmt.Sprintf("with %s, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", plural.Of(workers, "worker", "workers"), k, display.UsualValidators, k, more)
 		}
 	}
-	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)
+	return fmt.Sprintf("this farm lacks %s, so it refuses all builds: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s",
+		plural.Count(needed-workers, party), kind, needed, workers, more)
 }
 
 // WorkersNeeded returns the smallest number of workers that is enough for builds with the usual number of validators.

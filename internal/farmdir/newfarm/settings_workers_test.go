@@ -13,7 +13,7 @@ func TestShortage(t *testing.T) {
 		says    string
 	}{
 		{6, false, ""}, {8, false, ""}, {3, true, ""},
-		{5, false, "needs 6 workers of different operators, and this one has 5"}, {1, false, "needs 6 workers"},
+		{5, false, "needs 6 workers of different operators, and this one has 5"}, {1, false, "lacks 5 sellers"},
 		{2, true, "submit with --validators 1, or make a farm with --workers 3"}, {1, true, "a private farm needs 3 workers"},
 	} {
 		s := settings()

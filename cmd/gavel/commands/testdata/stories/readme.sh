@@ -2,7 +2,7 @@
 excuse README 'make demo' 'it builds gavel and runs gavel demo, as long.sh does'
 excuse README 'make test' 'it would run the tests again'
 excuse README 'make build' 'the test has built the program already'
-excuse README '--machines 7' 'it is a step in a farm of several machines, which a journey runs'
+excuse README '--machines 8' 'it is a step in a farm of several machines, which a journey runs'
 excuse README '--machines 4' 'it is a step in a farm of several machines, which a journey runs'
 excuse README --stake 'it is a step in a farm of several machines, which a journey runs'
 excuse README --join 'it is a step in a farm of several machines, which a journey runs'
