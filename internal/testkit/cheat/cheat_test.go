@@ -177,11 +177,11 @@ func TestWhoStandsByAForgedAnswer(t *testing.T) {
 
 func TestForgerBidsLow(t *testing.T) {
 	price, rate := worker.Amount(2_000_000), worker.Amount(50)
-	flat, metered, none := worker.Config{Price: &price}, worker.Config{PricePerSecond: &rate}, worker.Config{}
+	flat, metered, none := worker.Config{Price: &price}, worker.Config{PricePerSecond: &rate, Rate: &rate}, worker.Config{}
 	for _, c := range []*worker.Config{&flat, &metered, &none} {
 		lowball(c)
 	}
-	if *flat.Price != 200_000 || *metered.PricePerSecond != 5 || none.Price != nil || price != 2_000_000 {
+	if *flat.Price != 200_000 || *metered.PricePerSecond != 5 || *metered.Rate != 5 || none.Price != nil || price != 2_000_000 {
 		t.Errorf("bids %v, %v and %v", *flat.Price, *metered.PricePerSecond, none.Price)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // lowball makes a worker bid a tenth of its price, so that it is sure to win.
 func lowball(c *worker.Config) {
-	for _, price := range []**worker.Amount{&c.Price, &c.PricePerSecond} {
+	for _, price := range []**worker.Amount{&c.Price, &c.PricePerSecond, &c.Rate} {
 		if *price != nil {
 			*price = new(**price / 10)
 		}
