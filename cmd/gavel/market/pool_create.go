@@ -81,11 +81,10 @@ The workers of another pool serve the new pool too: name that pool with
 workers until some join it (gavel worker --pool).
 
 In a batch pool, workers that ask for more than --reserve get no work, and
-builds wait until a worker asks for less. The workers of gavel up ask for 1.1
-credits or more, for an action and for a core-second.
-
-In a rate pool, workers that ask for more than --validator-rate get no work. The
-workers of gavel up ask 0.010 to 0.018 credits for a core-second there.
+builds wait until a worker asks for less. In a spot or a rate pool, workers that
+ask for more than the validators' rate get no work. The workers of a trial farm
+ask 0.010 to 0.018 credits for a core-second. For an action of a batch pool they
+ask the price of a minute, 0.6 credits or more.
 
 Every lane but house has prices. A pool with prices opens a private farm to
 customers: everybody who reaches its port can then open an account and use it,

@@ -72,8 +72,8 @@ The three projects:
                     gets the right output and pays nothing for the dispute.
                     (Without a C compiler it is a small Go program.)
   a Go program      The demo kills the leader of Raft in mid-build. The winner
-                    is paid the second price all the same. Two other workers
-                    build it again, and all results agree.
+                    is paid for its time all the same. Two other workers build
+                    it again, and all results agree.
   a program that embeds the time
                     Every build of it is different, so nobody is punished.
 
@@ -241,8 +241,8 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	if verdict != "" {
 		d.screen.stepUnwrapped("sandbox", verdict)
 	}
-	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", newfarm.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), newfarm.WorkerName(demoForger-1))
-	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", newfarm.WorkerName(demoForger), stake)
+	d.screen.step("prices", "%s asks for %s credits a core-second, the next for a little more, up to %s for %s", newfarm.WorkerName(1), rateOf(d.place.farm, s, 1), rateOf(d.place.farm, s, demoForger-1), newfarm.WorkerName(demoForger-1))
+	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its rate. Its stake is %s", newfarm.WorkerName(demoForger), stake)
 	return nil
 }
 
@@ -260,9 +260,9 @@ func (d *demonstration) startFarm(ctx context.Context) error {
 	return nil
 }
 
-// askOf returns the price that worker i asks for a build.
-func askOf(dir farmdir.Dir, s *newfarm.Settings, i int) escrow.Credits {
-	return escrow.Credits(*newfarm.WorkerConfig(dir, s, i).Price)
+// rateOf returns the price that worker i asks for a core-second.
+func rateOf(dir farmdir.Dir, s *newfarm.Settings, i int) escrow.Credits {
+	return escrow.Credits(*newfarm.WorkerConfig(dir, s, i).Rate)
 }
 
 // runAll builds the projects one after another, so that a viewer can follow. The forged build comes first, so that the

@@ -157,5 +157,7 @@ func forgerStake() (escrow.Credits, error) {
 	others := demoWorkers - 1
 	p := build.DefaultParams()
 	colluders := auction.Colluders(uint64(p.GammaPPM), others)
-	return auction.Stake(others, colluders, demoValidators, auction.PanelSize(others, demoValidators), client.DefaultMaxPrice, 0, auction.PPM)
+	rates := build.DefaultRateRules()
+	maximumPrice := rates.Most(&build.Terms{TimeoutMillis: demoTimeout.Milliseconds(), Size: build.Size{Millis: demoDeclared.Milliseconds()}})
+	return auction.Stake(others, colluders, demoValidators, auction.PanelSize(others, demoValidators), maximumPrice, 0, auction.PPM)
 }

@@ -39,7 +39,7 @@ var purposes = map[string]string{
 	"auctioneer": "for the auction", "validator": "for building it again", "recheck": "for building it once more", "panel": "for the panel's build",
 	"price": "for the build", "upload": "for uploading it", "slash": "what is left of the stake", "fine": "for a wrong result, or a run that alone hit a limit", "refund": "back, because nobody earned it",
 	"failure": "for having failed", "default": "for having given up", "silence": "for having been silent", "forfeit": "for a bid that was not opened",
-	"escrow": "set aside", "supplement": "for a long build, or a stake that was held", "risk": "for the fine that its value at risk caused",
+	"escrow": "set aside", "supplement": "for a stake that was held", "risk": "for the fine that its value at risk caused",
 }
 
 // payments prints the build's transfers of credits, except the initial one into escrow, which was shown when the build

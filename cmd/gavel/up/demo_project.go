@@ -23,6 +23,10 @@ import (
 // thirty times as much is enough on a busy machine.
 const demoTimeout = 5 * time.Minute
 
+// demoDeclared is the time that each build declares. The pool stops a run after four times as long, which is demoTimeout.
+// A measured time would lower the stake of a repeated build, and the forger would then keep enough for another forgery.
+const demoDeclared = demoTimeout / 4
+
 // demoProject is one of the demo's sample projects, with its expected verdict.
 type demoProject struct {
 	name, title string
@@ -144,12 +148,13 @@ func lookIn(name string) (string, error) {
 	return "", fmt.Errorf("there is no %s in %s", name, sandbox.SearchPath)
 }
 
-// order returns the order that gavel submit would send for this project.
+// order returns the order for this project.
 func (p *demoProject) order(root string) (*client.Order, error) {
 	o, err := client.NewOrder(p.dir, p.command, p.output)
 	if err != nil {
 		return nil, err
 	}
 	o.Action.Root, o.Action.TimeoutMillis, o.Validators = root, demoTimeout.Milliseconds(), demoValidators
+	o.ExpectTime = demoDeclared
 	return o, nil
 }

@@ -57,7 +57,7 @@ func (s *story) auction(b *gavelv1.Build) {
 	for _, t := range b.Transfers {
 		if t.Purpose == "escrow" {
 			s.once("escrow", "escrow", "The farm keeps this money until the end, so that everybody is paid. What is left is paid back.",
-				"%s sets %s credits aside: at most %s for the winner, the rest for fees", t.From, escrow.Credits(t.Amount), escrow.Credits(b.MaximumPrice))
+				"%s sets %s credits aside: at most %s for the winner, the rest for the validators and the auction", t.From, escrow.Credits(t.Amount), escrow.Credits(b.MaximumPrice))
 		}
 	}
 	if b.Auctioneer != "" {
@@ -71,10 +71,21 @@ func (s *story) auction(b *gavelv1.Build) {
 	if b.Winner == "" {
 		return
 	}
-	s.once("winner "+b.Winner, "opened", "", "%d of %d bids; %s asked for the least, %s, and the second price is %s",
-		b.Reveals, b.Bids, b.Winner, escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
-	s.once("award "+b.Winner, "award", "What the winner is paid does not depend on its own bid, so it is best to bid the true cost.",
-		"%s wins and will be paid the second price, %s", b.Winner, escrow.Credits(b.MaximumPrice-b.Reference))
+	s.once("winner "+b.Winner, "opened", "", "%d of %d bids; %s asked for the least, %s a core-second, and the second price is %s",
+		b.Reveals, b.Bids, b.Winner, rateOfBid(b, b.Price), escrow.Credits(b.Rate-b.ForgoneRate))
+	s.once("award "+b.Winner, "award", "The winner's pay does not depend on its own bid, and winning pays at least as well as validating. So it is best to bid the true cost.",
+		"%s wins, at %s a core-second: the second price, and %s because a winner cannot be a validator", b.Winner, escrow.Credits(b.Rate), escrow.Credits(b.ForgoneRate))
+}
+
+// paidWork returns the millionths of a core-second for which a run of a build is paid, if it lasts so long.
+func paidWork(b *gavelv1.Build, millis int64) int64 {
+	return b.PaidCpuMillis * (b.FixedMillis + millis)
+}
+
+// rateOfBid returns the price of a core-second in a bid, which is the price of the build's declared size.
+func rateOfBid(b *gavelv1.Build, price int64) escrow.Credits {
+	rate, _ := escrow.Credits(price).MulDivCeil(1_000_000, paidWork(b, b.Size.GetMillis())) // 0 for a build without a size
+	return rate
 }
 
 func (s *story) firstBuild(b *gavelv1.Build) {

@@ -97,8 +97,10 @@ func (b *demoBuild) broken() (broken []string) {
 		want(len(b.report.Panel) >= 3 && 3*agreed >= 2*len(b.report.Panel), "%d of a panel of %d agree with what was delivered", agreed, len(b.report.Panel))
 	case build.Agreed:
 		want(agreeing(b.report.Validators) == demoValidators, "%d validators agree, want %d", agreeing(b.report.Validators), demoValidators)
-		want(b.view.Payment == b.view.MaximumPrice-b.view.Reference && b.view.Payment >= b.view.Price, "the winner was paid %s, want the second price, %s",
-			escrow.Credits(b.view.Payment), escrow.Credits(b.view.MaximumPrice-b.view.Reference))
+		rate := rateOfBid(b.view, b.view.MaximumPrice-b.view.Reference) + escrow.Credits(b.view.ForgoneRate)
+		earned := build.PriceOfWork(rate, paidWork(b.view, builderMillis(b.view)))
+		want(escrow.Credits(b.view.Payment) == earned && rate >= rateOfBid(b.view, b.view.Price), "the winner was paid %s, want %s: its time at the second price, with the pay for the validations that it gave up",
+			escrow.Credits(b.view.Payment), earned)
 		fallthrough
 	default:
 		want(len(b.report.Slashed) == 0, "slashed were %q, want nobody", b.report.Slashed)
@@ -107,6 +109,16 @@ func (b *demoBuild) broken() (broken []string) {
 		want(len(b.proven) > demoValidators-1, "only %q attested what was delivered", b.proven)
 	}
 	return broken
+}
+
+// builderMillis returns the time for which a build's winner is paid.
+func builderMillis(b *gavelv1.Build) int64 {
+	for _, a := range b.Attempts {
+		if a.Round == build.RoundFirst.String() && a.Worker == b.Winner {
+			return a.PaidMillis
+		}
+	}
+	return 0
 }
 
 func agreeing(seats []client.Seat) (n int) {
@@ -144,14 +156,14 @@ func cost(b *gavelv1.Build) (sum int64) {
 // write shows the summary.
 func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *account.LedgerReport, broken []string) {
 	to.heading("Summary")
-	t := ui.NewTable("  build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time")
+	t := ui.NewTable("  build", "verdict", "winner", "bid → rate", "cost", "rebuilt by", "time")
 	t.Columns[5].Optional = true
 	for _, b := range builds {
 		var validators []string
 		for _, v := range b.report.Validators {
 			validators = append(validators, v.Worker)
 		}
-		t.Row(ui.Cell{Text: "  " + b.name, Shown: b.name}, b.report.Verdict, b.report.Winner, escrow.Credits(b.view.Price).String()+" → "+escrow.Credits(b.view.Payment).String(),
+		t.Row(ui.Cell{Text: "  " + b.name, Shown: b.name}, b.report.Verdict, b.report.Winner, rateOfBid(b.view, b.view.Price).String()+" → "+escrow.Credits(b.view.Rate).String(),
 			escrow.Credits(cost(b.view)).String(), strings.Join(validators, ", "), fmt.Sprintf("%.1f s", b.took.Seconds()))
 	}
 	_ = t.Print(&cli.Terminal{Out: to.w}) // the exit status says how the demo went

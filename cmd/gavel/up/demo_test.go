@@ -184,7 +184,7 @@ func TestDemoFindsBrokenPromises(t *testing.T) {
 		}, "of a panel of 5"},
 		"no panel":         {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Panel = nil }, "of a panel of 0"},
 		"validator silent": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.Validators[0].Agreed = false }, "validators agree"},
-		"first price":      {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.view.Payment = a.view.Price }, "second price"},
+		"first price":      {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.view.Reference = a.view.MaximumPrice - a.view.Price }, "second price"},
 		"command failed":   {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.ExitCode = 1 }, "want exited 0"},
 		"bad attestation":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.doubts = []string{"the attestation of x"} }, "attestation of x"},
 		"no attestations":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.proven = nil }, "attested"},

@@ -34,7 +34,7 @@ const (
 	// startingCredits is the balance with which each initial account of a new farm starts. In a private farm, and in a farm
 	// with a treasurer, the accounts start empty.
 	startingCredits = 10_000 * escrow.One
-	// defaultStake is a worker's stake. It covers hundreds of builds at the default price.
+	// defaultStake is a worker's stake. It covers about two hundred first builds with the default timeout.
 	defaultStake = 5_000 * escrow.One
 	// AuctioneerFee is what a build in a new farm pays for its auction. It is small beside the pay for a short build, and
 	// not 0, so that a request which nobody serves still costs something.
@@ -269,8 +269,8 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 	for _, port := range s.GRPCPorts {
 		c.Endpoints = append(c.Endpoints, Address(s.Host, port))
 	}
-	c.Price = new(worker.Amount(escrow.One + escrow.Credits(i)*escrow.One/10)) // a private farm may open a priced pool later
-	c.Rate = new(worker.Amount(10_000 + (i-1)%9*1000 + (i-1)/9))               // 0.010 to 0.018, and no two alike
+	// The rates are 0.010 to 0.018, and no two are alike. A private farm has them too, because it may open a pool with prices.
+	c.Rate = new(worker.Amount(10_000 + (i-1)%9*1000 + (i-1)/9))
 	if !s.Private {
 		c.Stake, c.FinishedPrice = worker.Amount(defaultStake), s.FinishedPrice
 		if s.HasTreasurer { // the stake is money, so the farm's owner says how much

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"gavel/internal/protocol/trialfarm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/worker"
 )
 
 func TestAFarmWithTheWeakSandboxKeepsToItself(t *testing.T) {
@@ -27,5 +30,23 @@ func TestAFarmWithTheWeakSandboxKeepsToItself(t *testing.T) {
 		if !p.TakesClass(trialfarm.Class+"/host-5e1f0c22") || p.TakesClass("linux/amd64/v3/cpu-1f00ab34/6.1/native/host-5e1f0c22") {
 			t.Errorf("pool %s has the class %q", p.Name, p.Class)
 		}
+	}
+}
+
+// Flat prices near the validators' fee hid that the winner of an auction earned less than its losers.
+func TestATrialFarmsWorkersAskDifferentRatesAndNoFlatPrice(t *testing.T) {
+	asked := map[worker.Amount]bool{}
+	for i := 1; i <= maxUpWorkers; i++ {
+		c := WorkerConfig("", settings(), i)
+		if c.Price != nil || asked[*c.Rate] || escrow.Credits(*c.Rate) >= build.DefaultSpotRate {
+			t.Errorf("%s has the price %v and the rate %v", c.Name, c.Price, *c.Rate)
+		}
+		asked[*c.Rate] = true
+	}
+}
+
+func TestANewFarmsAuctioneerGetsAHundredthOfACredit(t *testing.T) {
+	if g, err := newGenesis(settings()); err != nil || g.Params.AuctioneerFee != 10_000 {
+		t.Errorf("the genesis is %+v (%v)", g, err)
 	}
 }
