@@ -53,9 +53,10 @@ directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. Every change is in the appendix of
 docs/spec/PROTOCOL.md.
 
-If the farm has older rules, the command first lists each worker's release, and
-the workers that the newer rules leave without work. It asks no question, so run
-it without a number first: it then changes nothing.
+If the farm has older rules, the command first says how the pay in each pool
+changes. It lists each worker's release, and the workers that the newer rules
+leave without work. It asks no question, so run it without a number first: it
+then changes nothing.
 
 Upgrade or drain every worker before you switch. The farm does not check this.
 docs/guides/operating/UPGRADING.md has the steps.

@@ -37,14 +37,16 @@ says which worker gets which build.
   gavel pool show burst --case 0 | gavel lab clear --check -
 
 The lanes:
-  spot     workers send sealed bids for each build; the lowest bid wins and is
-           paid the second price
-  rate     workers send a sealed rate for a core-second; the cheapest free worker
-           builds at the next rate, and every run is paid by its time
+  spot     workers send a sealed bid for each build, and the lowest rate wins.
+           Every run is paid for its time. The builder gets the second price,
+           and the pay for the validations that it gives up
+  rate     as spot, but workers seal one rate for many builds, and the cheapest
+           free worker builds
   house    a private pool: machines of one owner, without bids and prices
   batch    workers send sealed asks ahead; many builds get their prices together
            when an epoch ends
-  lease    as spot, but you can reserve workers ahead of time (gavel lease)
+  lease    sealed bids of a price for each build; you can also reserve workers
+           ahead of time (gavel lease)
   lottery  builds need a ticket, and tickets are drawn at random (gavel ticket)`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return c.Help() }),

@@ -69,7 +69,7 @@ func poolCreateCommand() *cobra.Command {
 admin's key, keys/admin in the farm's directory.
 
   gavel pool create fast --lane rate --validator-rate 0.05 --chance 3
-  gavel pool create cheap --lane spot --validator-fee 0.1 --bidding 2s
+  gavel pool create far --lane spot --auctioneer-fee 0.02 --bidding 2s
   gavel pool create burst --lane batch --pricing uniform --reserve 2 --epoch 10s
   gavel pool create metered --lane batch --metered --reserve 2
   gavel pool create ahead --lane lease --period 1h --opening 10m --ending 10m \
@@ -90,7 +90,9 @@ Every lane but house has prices. A pool with prices opens a private farm to
 customers: everybody who reaches its port can then open an account and use it,
 and read the whole log.
 
-Fees and the time for bids are the farm's unless you set them.`,
+Fees and the time for bids are the farm's unless you set them. A spot pool pays
+validators and uploads by time. Its --validator-fee is only the fine for a bid
+that is opened late, and its --upload-fee has no effect.`,
 		Args: cli.Wants("NAME"),
 	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
 		p, err := f.pool(call.Args[0], call.Command.Flags().Changed)
@@ -119,6 +121,7 @@ Fees and the time for bids are the farm's unless you set them.`,
 		if err != nil {
 			return err
 		}
+		sayUnusedFees(call.Term, &views[0].rules, call.Command.Flags().Changed)
 		views[0].justMade = true
 		return views[0].show(call.Term, call.JSON)
 	})

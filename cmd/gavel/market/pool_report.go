@@ -128,6 +128,9 @@ func (v *PoolView) sentence() string {
 	case build.LaneHouse:
 		return "no bids; the builder is drawn at random"
 	}
+	if v.rules.PaysByTime() {
+		return "sealed bids, second price, every run paid by its time"
+	}
 	return "sealed bids, second price"
 }
 
@@ -142,15 +145,17 @@ func (v *PoolView) report() *poolReport {
 		r.Index = append(r.Index, quoteReport{At: q.At, Kind: q.Kind.String(), Amount: int64(q.Amount), Units: q.Units})
 	}
 	r.Settings = settingsReport(&p.Settings)
+	if q := p.Rate; p.PaysByTime() {
+		r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.ValidatorRate, q.FixedMillis
+		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
+	}
 	switch p.Lane {
 	case build.LaneSpot:
 		if rate := escrow.Credits(v.Pool.SpotRate); rate > 0 {
 			r.Rules["validator_rate"] = rate
 		}
 	case build.LaneRate:
-		q := p.Rate
-		r.Rules["epoch_millis"], r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.EpochMillis, q.ValidatorRate, q.FixedMillis
-		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
+		r.Rules["epoch_millis"] = p.Rate.EpochMillis
 		r.Rates = display.Rates(p, k, v.name)
 	case build.LaneBatch:
 		r.Rules["epoch_millis"], r.Rules["reserve"], r.Rules["pricing"], r.Rules["metered"] = p.Batch.EpochMillis, p.Batch.Reserve, p.Batch.Pricing.String(), p.Batch.Metered

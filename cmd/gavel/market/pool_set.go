@@ -70,7 +70,7 @@ func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
 		lasts("fixed", f.fixed, 0, maxFixed), lasts("floor", f.floor, 0, maxFloor))
 }
 
-// feeLanes are the kinds of pool (lanes) in which a build pays fees to its auctioneer, its validators and its uploader.
+// feeLanes are the kinds of pool (lanes) that have fees of their own.
 var feeLanes = []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
 
 // settingFlags are the flags with which a pool overrides the farm's defaults, such as fees and bidding time.
@@ -83,8 +83,8 @@ type settingFlags struct {
 func (f *settingFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.Var(&f.auctioneer, "auctioneer-fee", "what a build pays its auctioneer (default: as in the farm); not in rate pools")
-	flags.Var(&f.validator, "validator-fee", "what a build pays each validator (default: as in the farm); not in rate pools")
-	flags.Var(&f.upload, "upload-fee", "what a validator earns that uploads in place of the builder (default: as in the farm); not in rate pools")
+	flags.Var(&f.validator, "validator-fee", "batch, lease, lottery: what a build pays each validator; spot: the fine for a bid that is opened late (default: as in the farm)")
+	flags.Var(&f.upload, "upload-fee", "batch, lease, lottery: what a validator earns that uploads in place of the builder (default: as in the farm)")
 	flags.DurationVar(&f.bidding, "bidding", 0, "how long workers have for their bids or asks (default: as in the farm)")
 	f.chance = 1
 	flags.Var(cli.NumberOf(&f.chance, 1, build.MaxInvited-1), "chance", "spot, lease, rate: draw the builder among this many lowest bids, and pay it the next")
@@ -136,6 +136,22 @@ func (f *settingFlags) complete(p *build.Pool, info *gavelv1.InfoResponse) error
 	return nil
 }
 
+// sayUnusedFees tells the admin of a pool that pays by time what the given flags for flat prices still do there.
+func sayUnusedFees(term *cli.Terminal, p *build.Pool, given func(flag string) bool) {
+	if !p.PaysByTime() {
+		return
+	}
+	if given("validator-fee") {
+		term.Say("pool %s pays validators for their time, so --validator-fee is only the fine for a bid that is opened late. gavel pool set %[1]s --validator-rate changes their pay", p.Name)
+	}
+	if given("upload-fee") {
+		term.Say("--upload-fee has no effect in pool %s, which pays for an upload as for a run of the declared size", p.Name)
+	}
+	if given("ceiling-rate") {
+		term.Say("in pool %s only a build with --worth-per-minute has a ceiling. The validators' rate limits the price of every other build", p.Name)
+	}
+}
+
 // settingsReport returns a pool's settings for JSON.
 func settingsReport(s *build.Settings) map[string]any {
 	out := map[string]any{}
@@ -161,21 +177,26 @@ func poolSetCommand() *cobra.Command {
 		amount      cli.Credits
 	}{
 		{flag: "auctioneer-fee", usage: "spot, batch: what a build pays its auctioneer", high: maxFee, into: &m.Prices.AuctioneerFee},
-		{flag: "validator-fee", usage: "spot, batch: what a build pays each validator", high: maxFee, into: &m.Prices.ValidatorFee},
-		{flag: "upload-fee", usage: "spot, batch: what a validator earns that uploads in place of the builder", high: maxFee, into: &m.Prices.UploadFee},
+		{flag: "validator-fee", usage: "batch: what a build pays each validator; spot: the fine for a bid that is opened late", high: maxFee, into: &m.Prices.ValidatorFee},
+		{flag: "upload-fee", usage: "batch: what a validator earns that uploads in place of the builder", high: maxFee, into: &m.Prices.UploadFee},
 		{flag: "validator-rate", usage: "spot, rate: what validators earn for a core-second; a worker that asks more gets no work", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
-		{flag: "ceiling-rate", usage: "spot: the price of a core-second that a build may pay while few workers are free (default: 0.02)", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
+		{flag: "ceiling-rate", usage: "spot: the price of a core-second that a build with --worth-per-minute may pay while few workers are free (default: 0.02)", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
 	}
 	c := connect.Command(&cobra.Command{
 		Use:   "set NAME",
 		Short: "change a pool's fees or sandbox, close it, or make it the default",
 		Long: `Changes a pool for later builds. This needs the admin's key.
 
-  gavel pool set default --validator-fee 0.1 --upload-fee 0.1
+  gavel pool set default --auctioneer-fee 0.02
   gavel pool set default --validator-rate 0.03
   gavel pool set rate --validator-rate 0.03 --default
+  gavel pool set burst --validator-fee 0.1 --upload-fee 0.1
   gavel pool set burst --close
   gavel pool set default --sandbox-profile 1-one-user
+
+A spot pool pays every run for its time, so --validator-rate decides most of a
+bill. Its --validator-fee is only the fine for a bid that is opened late, and
+its --upload-fee has no effect. Under rules 14 and older a spot pool pays both.
 
 Builds that are under way keep their fees, and finish in a closed pool too.
 A token is refused while a fee is higher than it was when the token was made.
@@ -258,6 +279,7 @@ few workers give is refused. Builds that are under way keep theirs.`,
 		if ceiling.Given {
 			call.Term.Say("the ceiling of later builds is at least %s credits for each declared core-second", ceiling.Value)
 		}
+		sayUnusedFees(call.Term, pool, call.Command.Flags().Changed)
 		if m.Open {
 			account.OpenedToCustomers(call.Term, info, pool)
 		}

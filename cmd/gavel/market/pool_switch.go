@@ -13,16 +13,17 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/installedtools"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
-// WarnAtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the given
-// rules version. It only informs: it neither prompts nor prevents the switch.
+// WarnAtSwitch prints how the pay changes with a switch to the given rules version, which release each worker runs, and
+// which workers would get no builds. It only informs: it neither prompts nor prevents the switch.
 func WarnAtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
-	saySpotRate(term, info, to)
+	sayNewPay(term, info, to)
 	workers, said, err := predict(ctx, f, info, to)
 	if err != nil {
 		term.Say("the farm has not said which workers lose work under rules %d (%v): gavel worker list shows them after the switch", to, err)
@@ -69,16 +70,15 @@ func predict(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to
 		maps.Copy(said, n.Sandboxes)
 	}
 	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
-	begins := func(rule build.Rule) bool { return !build.Rules(info.Rules).Has(rule) && to.Has(rule) }
-	if begins(build.RuleOneProfile) {
+	if begins(build.RuleOneProfile, info, to) {
 		noteProfiles(info, workers, said)
 	}
-	if begins(build.RuleArchitectures) {
+	if begins(build.RuleArchitectures, info, to) {
 		for _, pool := range info.Pools {
 			noteArchitectures(buildsize.Rules(pool), workers)
 		}
 	}
-	if begins(build.RuleSpotRate) {
+	if begins(build.RuleSpotRate, info, to) {
 		if err := noteRates(ctx, f, workers); err != nil {
 			return nil, nil, err
 		}
@@ -155,14 +155,35 @@ func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map
 	}
 }
 
-// saySpotRate tells the admin which pools begin to pay validators for their time under the rules `to`.
-func saySpotRate(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules) {
+// sayNewPay tells the admin how the pay in each open pool changes with the rules `to`.
+func sayNewPay(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules) {
 	for _, pool := range info.Pools {
-		if rate := (build.Prices{}).SpotRateIn(buildsize.Rules(pool), to); rate > 0 && pool.SpotRate == 0 && !pool.Closed {
-			term.Say("Under rules %d pool %s pays each validator %s credits a core-second, if that is more than its fee. So long builds cost more, and a worker that asks a higher rate gets no builds there. "+
-				"After the switch, gavel pool set %[2]s --validator-rate changes the rate", to, pool.Name, rate)
+		switch rules := buildsize.Rules(pool); {
+		case pool.Closed:
+		case rules.Lane == build.LaneRate && begins(build.RuleForgoneSeatsPaid, info, to):
+			term.Say("Under rules %d a builder in pool %s is also paid for the validations that it gives up. It earns at most the validators' rate", to, pool.Name)
+		case rules.Lane == build.LaneSpot && begins(build.RuleSpotPaysByTime, info, to):
+			sayPayByTime(term, pool, buildsize.Params(info).In(rules).AuctioneerFee, to)
 		}
 	}
+}
+
+// sayPayByTime lists what changes when a spot pool begins to pay by time.
+func sayPayByTime(term *cli.Terminal, pool *gavelv1.Pool, auctioneerFee escrow.Credits, to build.Rules) {
+	rate := cmp.Or(escrow.Credits(pool.SpotRate), build.DefaultSpotRate)
+	term.Say("Under rules %d pool %s pays every run for its measured time. Running builds keep their prices. For later builds:", to, pool.Name)
+	term.Say("  - A validator earns %s credits a core-second, and no flat fee. A worker that asks more gets no builds", rate)
+	term.Say("  - The builder earns the second price, and is paid for the validations that it gives up")
+	term.Say("  - A worker's flat price and its min_fee no longer count. A worker without a rate asks %s credits a core-second", buildsize.DefaultRate)
+	term.Say("  - A run gets only the cores that its build declares, which is one without --cpus")
+	if auctioneerFee > newfarm.AuctioneerFee {
+		term.Say("  - The auctioneer's fee stays %s credits. To lower it to that of a new market: gavel pool set %s --auctioneer-fee %s", auctioneerFee, pool.Name, newfarm.AuctioneerFee)
+	}
+}
+
+// begins reports whether a rule takes effect when the farm switches to the rules `to`.
+func begins(rule build.Rule, info *gavelv1.InfoResponse, to build.Rules) bool {
+	return !build.Rules(info.Rules).Has(rule) && to.Has(rule)
 }
 
 // noteRates marks the workers that would ask more than a spot pool pays its validators. It goes by the rates that the

@@ -8,6 +8,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 func TestEachWorkersReleaseIsNamed(t *testing.T) {
@@ -29,6 +30,30 @@ func TestWorkersOfTheRarerArchitectureLoseWork(t *testing.T) {
 	for _, w := range workers {
 		if isLeftOut(w) != (w.Machine == "c") {
 			t.Errorf("%s on machine %s: %q", w.Class, w.Machine, w.LeftOut)
+		}
+	}
+}
+
+func TestTheAdminIsToldHowThePayChanges(t *testing.T) {
+	pool := func(p build.Pool, closed bool) *gavelv1.Pool {
+		p.Domain = build.DomainOperator
+		return &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Rules: wire.Encode(&p), SpotRate: 30_000, Closed: closed}
+	}
+	info := &gavelv1.InfoResponse{Rules: uint32(build.RulesPaid), AuctioneerFee: 100_000, Pools: []*gavelv1.Pool{
+		pool(build.Pool{Name: "default", Lane: build.LaneSpot}, false),
+		pool(build.Pool{Name: "cheap", Lane: build.LaneSpot, Settings: build.Settings{OwnFees: true}}, false),
+		pool(build.Pool{Name: "rate", Lane: build.LaneRate, Rate: build.DefaultRateRules()}, false),
+		pool(build.Pool{Name: "closed", Lane: build.LaneSpot}, true),
+		pool(build.Pool{Name: "private", Lane: build.LaneHouse}, false),
+	}}
+	var said strings.Builder
+	sayNewPay(&cli.Terminal{Err: &said}, info, build.RulesTimed)
+	for text, want := range map[string]int{
+		"pays every run for its measured time": 2, "earns 0.03 credits a core-second": 2, "a builder in pool rate": 1,
+		"fee stays 0.1 credits": 1, "gavel pool set default --auctioneer-fee 0.01": 1, "closed": 0, "private": 0,
+	} {
+		if got := strings.Count(said.String(), text); got != want {
+			t.Errorf("%q is said %d times, want %d: %s", text, got, want, &said)
 		}
 	}
 }

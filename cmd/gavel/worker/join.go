@@ -107,7 +107,7 @@ never validate each other. Only on a trial farm is each worker a machine.`,
 	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; workers with the same name never validate each other (default: one name for each computer)")
 	f.StringVar(&n.storeSize, "store-size", "", "the `SIZE` of the worker's caches and images together, such as 100GB (default "+diskShare+" of its disk)")
 	f.StringVar(&n.sandbox, "sandbox", "", "the `KIND` of sandbox: native, or as root docker or oci (default native)")
-	f.Var(&n.price, "price", "a flat price for every build, in credits (default: a rate of 0.015 for each core-second)")
+	f.Var(&n.price, "price", "a flat price for every build of a lease or a batch pool, in credits (default: a rate of 0.015 for each core-second)")
 	return c
 }
 
@@ -194,6 +194,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	} else {
 		if !private && n.price.Given {
 			c.Price = new(worker.Amount(n.price.Value))
+			term.Say("--price does not count in a pool that pays by time, such as a spot pool. There %s asks %s credits a core-second, unless you give gavel worker a --rate", c.Name, buildsize.DefaultRate)
 		} else if !private {
 			c.Rate = new(worker.Amount(cmp.Or(n.rate, buildsize.DefaultRate)))
 		} else if n.price.Given {

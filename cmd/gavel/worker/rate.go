@@ -68,9 +68,13 @@ no farm and changes nothing.
 
   gavel worker rate --cost-per-hour 180 --cores 8 --use-percent 50
 
-Ask your true cost. It holds in every lane. Your own rate decides only whether
-you get a build; the next operator's decides what you are paid. A worker that
-asks more than a rate pool's validators' rate gets no work in that pool.
+In a spot or a rate pool, ask your true cost. Your own rate decides only whether
+you win a build. A winner gets the next operator's rate, and is paid for the
+validations that it gives up. So winning pays at least as well as losing.
+
+A run is paid for the time that the other machines took. If yours takes twice as
+long as they do, ask twice the rate that this command computes. A worker that
+asks more than a pool's validators' rate gets no work in that pool.
 
 gavel worker takes the same flags, or the result as --rate. A worker runs one
 build in each slot, so give it enough --slots to use its cores.`,

@@ -39,7 +39,7 @@ goodbye. A second signal ends it at once.
   gavel keys new worker-9
   gavel worker --name worker-9 --dir w9 --endpoint 127.0.0.1:7300 \
       --key worker-9 --operator operator-9 --machine machine-9 \
-      --price 1.5 --stake 1000
+      --rate 0.012 --stake 1000
 
 The first command also starts a worker of gavel up again that died, while gavel
 up still runs.
@@ -60,11 +60,12 @@ docs/spec/CONFIGURATION.md.
 
 The worker asks one rate for a core-second, in every lane. gavel worker rate
 computes it from what the machine costs an hour. Without rate and machine_cost
-a rate pool gets ask_per_second, price_per_second, or else 0.015.
+its rate is ask_per_second, price_per_second, or else 0.015.
 
 In an auction the worker bids its rate times the build's cores and declared
-time, unless it has a price or a price_per_second. The latter counts for the
-declared time, or else for the build's time limit.
+time. A spot or a rate pool pays every run for its measured time, so a flat
+price and min_fee do not count there. In a lease pool, price and
+price_per_second come before the rate.
 
 In a batch pool the cheapest worker gets work first, up to its capacity, then
 the next one. A worker that asks for more than the pool's reserve gets none.
@@ -154,12 +155,12 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.StringVar(&w.Machine, "machine", "", "the machine that it runs on, as the admin admitted it")
 	f.StringVar(&w.Sandbox, "sandbox", worker.SandboxNative, userinput.Choice(worker.Sandboxes))
 	f.StringVar(&w.Runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun or runc")
-	f.Var(&w.price, "price", "the price of a build, however long it takes, in credits; it may be below 0")
+	f.Var(&w.price, "price", "in a lease or a batch pool: the price of a build, however long it takes, in credits; it may be below 0")
 	f.Var(&w.pricePerSecond, "price-per-second", "the price of a second of building, in credits")
-	f.Var(&w.rate, "rate", "the price of a core-second, in credits; in auctions --price and --price-per-second come first")
+	f.Var(&w.rate, "rate", "the price of a core-second, in credits; in a lease or a batch pool --price and --price-per-second come first")
 	w.cost.add(c)
 	f.Var(&w.stake, "stake", "the stake that it pays when it registers, in credits")
-	f.Var(&w.minFee, "min-fee", "the lowest fee for which it works as a validator, in credits")
+	f.Var(&w.minFee, "min-fee", "the lowest flat fee for which it works as a validator, in credits; it does not count in a spot or a rate pool")
 	f.IntVar(&w.Slots, "slots", 1, "run `N` builds at once")
 	f.DurationVar(&w.grace, "grace", 25*time.Second, "how long it goes on with its builds after SIGTERM")
 	f.Int64Var(&w.CacheBytes, "cache-bytes", 4<<30, "the maximum size of its cache of inputs")
