@@ -184,11 +184,13 @@ func TestDemoFindsBrokenPromises(t *testing.T) {
 		}, "of a panel of 5"},
 		"no panel":         {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Panel = nil }, "of a panel of 0"},
 		"validator silent": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.Validators[0].Agreed = false }, "validators agree"},
-		"first price":      {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.view.Reference = a.view.MaximumPrice - a.view.Price }, "second price"},
-		"command failed":   {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.ExitCode = 1 }, "want exited 0"},
-		"bad attestation":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.doubts = []string{"the attestation of x"} }, "attestation of x"},
-		"no attestations":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.proven = nil }, "attested"},
-		"money from air":   {func(_, _, _ *demoBuild, l *account.LedgerReport) { l.Minted++ }, "the accounts do not balance"},
+		"first price": {func(_, a, _ *demoBuild, _ *account.LedgerReport) {
+			a.view.Reference = a.view.MaximumPrice - a.view.Price
+		}, "second price"},
+		"command failed":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.ExitCode = 1 }, "want exited 0"},
+		"bad attestation": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.doubts = []string{"the attestation of x"} }, "attestation of x"},
+		"no attestations": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.proven = nil }, "attested"},
+		"money from air":  {func(_, _, _ *demoBuild, l *account.LedgerReport) { l.Minted++ }, "the accounts do not balance"},
 		"debt": {func(_, _, _ *demoBuild, l *account.LedgerReport) {
 			l.Accounts[0].Available -= 200
 			l.Accounts[1].Stake += 200

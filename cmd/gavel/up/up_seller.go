@@ -21,6 +21,7 @@ import (
 	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/money/payments"
 	"gavel/internal/project/buildoptions"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/worker"
 )
@@ -129,6 +130,7 @@ type sellerState struct {
 	config       *worker.Config
 	books        *gavelv1.BooksResponse
 	needed       escrow.Credits // the stake for an ordinary build
+	withdrawn    escrow.Credits // the unstaked credits that she can still take back
 	lacking      int            // how many more sellers her market needs
 	highestRate  escrow.Credits // with which a worker gets work in its pool; 0 if the pool has no such limit
 	stakesItself bool           // the worker waits for credits, and then stakes them
@@ -149,6 +151,9 @@ func readSellerState(ctx context.Context, f *client.Farm, c *worker.Config) (*se
 		return nil, err
 	}
 	s := &sellerState{config: c, books: books, needed: escrow.Credits(self.StakeNeeded)}
+	if build.Rules(info.Rules).Has(build.RuleUnstakeTakenBack) {
+		s.withdrawn = escrow.Credits(books.Unbonding)
+	}
 	if c.Pool == newfarm.PoolName {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 		if err != nil {
@@ -189,7 +194,7 @@ func (s *sellerState) advice() (lines []string) {
 	case stake < s.needed:
 		enough := max(s.needed, wanted)
 		add("%s has a stake of %s credits, and an ordinary build needs %s", name, stake, s.needed)
-		if lacking := enough - stake - available; lacking > 0 {
+		if lacking := enough - stake - available - s.withdrawn; lacking > 0 {
 			add("first %s", account.HowToPay(s.books, lacking))
 		}
 		add("to raise the stake: gavel worker stake %s %s%s", name, enough, s.farmFlag)

@@ -101,3 +101,13 @@ func TestASellerIsToldHerNextStep(t *testing.T) {
 		}
 	}
 }
+
+func TestASellerWhoCanTakeHerUnstakeBackNeedsNoDeposit(t *testing.T) {
+	s := &sellerState{
+		config: &worker.Config{Name: "ada", Stake: worker.Amount(100 * escrow.One)}, books: &gavelv1.BooksResponse{Name: "ada", Treasurer: []byte{1}},
+		needed: 14 * escrow.One, withdrawn: 100 * escrow.One,
+	}
+	if got := strings.Join(s.advice(), "\n"); strings.Contains(got, "treasurer") || !strings.Contains(got, "gavel worker stake ada 100") {
+		t.Errorf("the advice is %q", got)
+	}
+}

@@ -21,16 +21,19 @@ import (
 func stakeCommand() *cobra.Command {
 	return connect.Command(&cobra.Command{
 		Use:   "stake NAME CREDITS",
-		Short: "raise a worker's stake to an amount, from its account",
-		Long: `Raises a worker's stake to CREDITS, from what its account has available. A worker
-needs stake for every pool with prices. So a worker of a private pool takes part
-in a priced pool that shares it only after this command:
+		Short: "raise a worker's stake to an amount, or take back an unstake",
+		Long: `Raises a worker's stake to CREDITS. It first takes back what gavel worker unstake
+has withdrawn and the farm has not paid out yet. The rest comes from the credits
+that the worker's account has available.
+
+A worker needs stake for every pool with prices. So a worker of a private pool
+takes part in a priced pool that shares it only after this command:
 
   gavel account mint worker-3 500 --farm farm  # with a treasurer: deposit
   gavel worker stake worker-3 500 --farm farm
 
 This needs the worker's key, as gavel worker drain does. gavel worker unstake
-takes the stake back.`,
+withdraws the stake.`,
 		Args: cli.Wants("NAME", "CREDITS"),
 	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		var amount cli.Credits
@@ -53,7 +56,8 @@ func unstakeCommand() *cobra.Command {
 available 48 hours later, because fines may still come. A stake that was lent
 goes back to its sponsor. Run the command again to see how long it takes.
 The hours count only while the farm runs. A crash of its leading coordinator
-can add up to two hours.
+can add up to two hours. Until the credits are available, gavel worker stake
+takes the withdrawal back, and the stake counts again at once.
 
   gavel worker unstake worker-3 --keep 100 --farm farm
 
@@ -78,10 +82,19 @@ func restake(ctx context.Context, call *connect.Call, least, maximum escrow.Cred
 	if err != nil {
 		return err
 	}
-	stake := escrow.Credits(own.Stake)
+	info, err := f.Info(ctx)
+	if err != nil {
+		return cli.NotDone("nothing was changed", err)
+	}
+	takesBack := build.Rules(info.Rules).Has(build.RuleUnstakeTakenBack)
+	stake, withdrawn := escrow.Credits(own.Stake), escrow.Credits(own.Unbonding)
+	usable := escrow.Credits(own.Available)
+	if takesBack {
+		usable += withdrawn
+	}
 	switch more := min(max(stake, least), maximum) - stake; {
-	case more > escrow.Credits(own.Available):
-		return cli.Refused(fmt.Errorf("%s has %s credits available, but needs %s for the added stake: nothing was changed. Add credits with gavel account mint, deposit or transfer", name, escrow.Credits(own.Available), more))
+	case more > usable:
+		return tooFewCredits(name, own, more, takesBack)
 	case -more > escrow.Credits(own.FreeStake):
 		return cli.Refused(fmt.Errorf("%s has %s credits of stake locked by builds and open offers: nothing was changed. Use --keep %[2]s or more, or run gavel worker drain %[1]s first", name, escrow.Credits(own.Stake-own.FreeStake)))
 	case more != 0:
@@ -98,13 +111,34 @@ func restake(ctx context.Context, call *connect.Call, least, maximum escrow.Cred
 		if own, err = ownBooks(ctx, f); err != nil {
 			return err
 		}
+		if back := min(more, withdrawn); takesBack && back > 0 {
+			term.Say("%s credits that were being withdrawn are stake again", back)
+		}
 	}
 	term.Say("%s has a stake of %s credits", name, escrow.Credits(own.Stake))
 	if own.Unbonding > 0 {
 		left := (time.Duration(own.UnbondingMillis) * time.Millisecond).Round(time.Minute)
 		term.Say("%s credits are being withdrawn, and are available in %s", escrow.Credits(own.Unbonding), words.Lasting(max(left, time.Minute)))
+		if takesBack {
+			term.Say("until then, gavel worker stake %s %s takes the withdrawal back", name, escrow.Credits(own.Stake+own.Unbonding))
+		}
 	}
 	return nil
+}
+
+// tooFewCredits returns the refusal for a worker whose account cannot raise the stake by `more`. takesBack says whether
+// the farm's rules let a worker take back a withdrawal.
+func tooFewCredits(name string, own *gavelv1.BooksResponse, more escrow.Credits, takesBack bool) error {
+	has := fmt.Sprintf("%s credits available", escrow.Credits(own.Available))
+	cure := "Add credits with gavel account mint, deposit or transfer"
+	switch {
+	case own.Unbonding == 0:
+	case takesBack:
+		has += fmt.Sprintf(" and %s that are being withdrawn", escrow.Credits(own.Unbonding))
+	default:
+		cure += fmt.Sprintf(". A withdrawal can be taken back only after the admin has switched to rules %d (gavel cluster rules)", build.RuleUnstakeTakenBack.Since())
+	}
+	return cli.Refused(fmt.Errorf("%s has %s, but needs %s for the added stake: nothing was changed. %s", name, has, more, cure))
 }
 
 func ownBooks(ctx context.Context, f *client.Farm) (*gavelv1.BooksResponse, error) {
