@@ -11,11 +11,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
-	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
 
 // maxImagesTried limits the images for which a pool's ability to build is checked. The images that most workers offer
@@ -25,22 +23,6 @@ const maxImagesTried = 4
 // storedImage is a placeholder digest for any image in the farm's store. No worker has this image in its own container
 // engine.
 var storedImage = "sha256:" + strings.Repeat("0", 64)
-
-// DefaultTerms returns the terms that gavel submit without flags signs for a command that has not run before.
-func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
-	order := buildterms.Request{Validators: buildterms.DefaultValidators}
-	order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, buildterms.DefaultTimeout.Milliseconds()
-	if pool.Lane == build.LaneRate { // other lanes declare this time for any short guess
-		order.ExpectTime = buildsize.FirstGuess
-	}
-	fees := &st.Genesis().Params
-	t, _, err := order.Terms(&gavelv1.InfoResponse{
-		Rules: uint32(st.Rules()), FarmMillis: st.Now(),
-		AuctioneerFee: int64(fees.AuctioneerFee), ValidatorFee: int64(fees.ValidatorFee), UploadFee: int64(fees.UploadFee),
-		Pools: []*gavelv1.Pool{{Name: pool.Name, Lane: pool.Lane.String(), Reserve: int64(pool.Batch.Reserve), Metered: pool.Batch.Metered, Rules: wire.Encode(pool), SpotRate: int64(st.SpotRate(pool))}},
-	}, build.ID{})
-	return t, err
-}
 
 // Of reports whether a default build can start in a pool, and if not, why. If the pool's workers run only images, Of
 // assumes a build that names an image. It iterates over all workers of the pool several times.
@@ -54,16 +36,16 @@ func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 		a.CanBuild = display.Closed
 		return a
 	}
-	t, err := DefaultTerms(st, pool)
+	first, err := newFirstBuild(st, pool)
 	if err != nil {
 		a.Why = err.Error()
 		return a
 	}
-	p := st.Prospect(t)
+	p := first.prospect(st, build.Departure{}, build.PlatformHost)
 	if !begins(p) {
 		c := takeCensus(st, pool)
 		images := c.images()
-		inImage := bestProspect(st, *t, images)
+		inImage := bestProspect(st, first, images)
 		if !c.host && len(images) > 0 {
 			p, a.Needs = inImage, []string{display.NeedsImage}
 		}
@@ -96,12 +78,11 @@ func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 
 func begins(p build.Prospect) bool { return p.Obstacle.Code == build.Done }
 
-// bestProspect tries the terms with each image, and returns the outlook for the first image in which the build can
+// bestProspect tries a first build with each image, and returns the outlook for the first image in which the build can
 // start. If there is no such image, it returns the outlook in which the build may wait longest for workers.
-func bestProspect(st *raftfsm.State, t build.Terms, images []string) (best build.Prospect) {
+func bestProspect(st *raftfsm.State, first *firstBuild, images []string) (best build.Prospect) {
 	for i, image := range images {
-		t.Platform = image
-		p := st.Prospect(&t)
+		p := first.prospect(st, build.Departure{}, image)
 		if begins(p) {
 			return p
 		}

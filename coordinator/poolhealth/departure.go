@@ -15,7 +15,7 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	if !known || !w.In(pool) {
 		return ""
 	}
-	t, err := DefaultTerms(st, pool)
+	first, err := newFirstBuild(st, pool)
 	if err != nil {
 		return "" // the pool takes no default build anyway
 	}
@@ -23,23 +23,25 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	lost, kept := 0, 0 // of the platforms on which builds begin now
 	var lostPlatform string
 	for _, platform := range append([]string{build.PlatformHost}, takeCensus(st, pool).images()...) {
-		t.Platform = platform
-		before := st.Prospect(t)
+		before := first.prospect(st, build.Departure{}, platform)
 		if !begins(before) {
 			continue
 		}
-		after := st.ProspectAfter(d, t)
+		after := first.prospect(st, d, platform)
 		if begins(after) {
 			kept++
 			if after.AcrossClasses && !before.AcrossClasses {
 				loss = "has too few workers with the same tools. Builds without an image are then compared across classes of tools, and may not be verified"
+			}
+			if loss == "" && losesOrdinaryBuilds(st, pool, d, platform) {
+				loss = "has too few sellers with the stake for a build of a minute. It takes only shorter builds, until the sellers raise their stakes"
 			}
 			continue
 		}
 		if lost++; lost == 1 {
 			drain := d
 			drain.Returns = true
-			lostPlatform, loss = platform, describeBlocked(after, st.ProspectAfter(drain, t))
+			lostPlatform, loss = platform, describeBlocked(after, first.prospect(st, drain, platform))
 		}
 	}
 	switch {
@@ -49,6 +51,12 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 		return fmt.Sprintf("pool %s %s. This holds for %s", pool.Name, loss, buildsOn(lostPlatform))
 	}
 	return fmt.Sprintf("pool %s %s", pool.Name, loss)
+}
+
+// losesOrdinaryBuilds reports whether builds with OrdinaryTerms begin on a platform now, but not after a departure.
+func losesOrdinaryBuilds(st *raftfsm.State, pool *build.Pool, d build.Departure, platform string) bool {
+	t, err := OrdinaryTerms(st, pool)
+	return err == nil && !begins(prospectOn(st, d, *t, platform)) && begins(prospectOn(st, build.Departure{}, *t, platform))
 }
 
 // describeBlocked describes whether a build that cannot start would wait or be refused, and why. p is the prospect

@@ -154,7 +154,7 @@ func (b *Book) canSpare(st *raftfsm.State, worker build.ID, r *rest, wallMillis 
 		if (all-working)*awayShare > all || working < pool.LeastDomains(buildterms.DefaultValidators) {
 			return false
 		}
-		t, err := poolhealth.DefaultTerms(st, pool)
+		t, err := poolhealth.OrdinaryTerms(st, pool)
 		if err != nil {
 			return false
 		}

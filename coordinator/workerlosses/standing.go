@@ -213,7 +213,7 @@ func (b *Book) Convicted(manifest [32]byte) (worker build.ID, ok bool) {
 	return worker, false
 }
 
-// Needed returns the stake that a build with default terms needs in a worker's own pool.
+// Needed returns the stake that an ordinary build needs in a worker's own pool (see poolhealth.OrdinaryTerms).
 func (b *Book) Needed(st *raftfsm.State, w *build.Worker) escrow.Credits {
 	pool, ok := st.Pool(w.Pool)
 	if !ok || pool.Lane == build.LaneHouse {
@@ -226,7 +226,7 @@ func (b *Book) Needed(st *raftfsm.State, w *build.Worker) escrow.Credits {
 	}
 	if b.needed[pool.Name] == 0 {
 		b.needed[pool.Name] = 1 // a pool with prices takes no worker without any stake
-		if t, err := poolhealth.DefaultTerms(st, pool); err == nil {
+		if t, err := poolhealth.OrdinaryTerms(st, pool); err == nil {
 			b.needed[pool.Name] = max(1, st.StakeFor(pool, t))
 		}
 	}

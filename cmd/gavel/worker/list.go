@@ -41,10 +41,10 @@ func listCommand() *cobra.Command {
 what they do: idle, busy, draining (it takes no new work), absent (stopped, or
 silent), sick (its disk, engine or sandbox has failed), suspended (it sent wrong
 results: see gavel worker reinstate), resting (only its run hit a limit, so it
-pauses) or understaked (it lacks the stake for a build with default terms: see
-gavel worker stake). "1/2" means that one of its two slots is busy. "1/8cpus"
-and "2048/16384MiB" are the processors and memory that its running builds have
-declared, and those that it has.
+pauses) or understaked (it lacks the stake for an ordinary build of a minute:
+see gavel worker stake). "1/2" means that one of its two slots is busy.
+"1/8cpus" and "2048/16384MiB" are the processors and memory that its running
+builds have declared, and those that it has.
 
 The list also has each worker's sandbox profiles and release. Lines below the
 list say who lacks the profile of a pool. The last column is the worker's kind
@@ -104,7 +104,7 @@ operator and the build's requester see that work here.
 		}
 		for _, x := range shown {
 			if x.Understaked && x.State == client.WorkerIdle {
-				term.Say("%s has a stake of %s credits, and a build with default terms needs %s. Its owner adds some with gavel worker stake", cli.Visible(x.Name), escrow.Credits(x.Stake), escrow.Credits(x.StakeNeeded))
+				term.Say("%s has a stake of %s credits, and an ordinary build needs %s. Its owner adds some with gavel worker stake", cli.Visible(x.Name), escrow.Credits(x.Stake), escrow.Credits(x.StakeNeeded))
 			}
 			if x.Sick != "" {
 				term.Say("%s", sickLine(x))

@@ -26,6 +26,10 @@ func stakeCommand() *cobra.Command {
 has withdrawn and the farm has not paid out yet. The rest comes from the credits
 that the worker's account has available.
 
+A build's stake grows with its declared size. In a spot pool a minute of one core
+needs about 10 credits, and a command's first build about 25. A worker gets only
+the builds whose stake it has, and each running build locks that much of it.
+
 A worker needs stake for every pool with prices. So a worker of a private pool
 takes part in a priced pool that shares it only after this command:
 
