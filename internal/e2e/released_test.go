@@ -67,8 +67,9 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Ask(&status, "cluster", "status")
 			settings, err := newfarm.ReadSettings(farmdir.Dir(f.Dir))
 			switch rules := build.Rules(status.Rules); {
-			case rules == build.RulesSized, rules == build.RulesPaid && strings.HasSuffix(name, "-market"): // they still take builds, so gavel up leaves the switch to the admin
+			case rules == build.RulesSized, rules == build.RulesPaid: // they still take builds, so gavel up leaves the switch to the admin
 				f.Submit(farmtest.Honest).Report(client.ExitDone)
+			case rules == build.NewestRules && strings.HasPrefix(name, "format-"): // it was founded under them
 			case err != nil || settings.Private != (rules == build.NewestRules):
 				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", status.Rules, settings, err)
 			case !settings.Private:
@@ -149,7 +150,7 @@ func TestReleasedBazelFarms(t *testing.T) {
 			b.refusesUnderOldRules(cached[0])
 			stop()
 
-			f.Start() // it switches the rules
+			f.Start() // it leaves rules that take no builds
 			b.confirm()
 			for _, action := range direct {
 				b.sameOutputs(b.cached(action))
@@ -165,6 +166,7 @@ func TestReleasedBazelFarms(t *testing.T) {
 					known.Producer(hash) // the first start has made the index
 				}
 			}
+			f.Cli(client.ExitDone, "cluster", "rules", "newest")
 			b.buildAgain(slices.Concat(cached, direct))
 			b.confirm()
 			f.Audits()
