@@ -55,6 +55,9 @@ func (s *story) payments(b *gavelv1.Build) {
 		if !ok {
 			what = t.Purpose
 		}
+		if t.Purpose == "price" && t.To != b.Winner {
+			what = "the winner's pay, which it has lost"
+		}
 		s.screen.step(label, "%10s  %s → %s  %s", escrow.Credits(t.Amount), t.From, t.To, s.screen.paint(cli.Dim, what))
 		label = ""
 	}

@@ -73,7 +73,7 @@ func (s *story) auction(b *gavelv1.Build) {
 	}
 	s.once("winner "+b.Winner, "opened", "", "%d of %d bids; %s asked for the least, %s a core-second, and the second price is %s",
 		b.Reveals, b.Bids, b.Winner, rateOfBid(b, b.Price), escrow.Credits(b.Rate-b.ForgoneRate))
-	s.once("award "+b.Winner, "award", "The winner's pay does not depend on its own bid, and winning pays at least as well as validating. So it is best to bid the true cost.",
+	s.once("award "+b.Winner, "award", "The winner's pay does not depend on its own bid, and a winner earns at least what a loser can expect. So it is best to bid the true cost.",
 		"%s wins, at %s a core-second: the second price, and %s because a winner cannot be a validator", b.Winner, escrow.Credits(b.Rate), escrow.Credits(b.ForgoneRate))
 }
 
@@ -84,8 +84,7 @@ func paidWork(b *gavelv1.Build, millis int64) int64 {
 
 // rateOfBid returns the price of a core-second in a bid, which is the price of the build's declared size.
 func rateOfBid(b *gavelv1.Build, price int64) escrow.Credits {
-	rate, _ := escrow.Credits(price).MulDivCeil(1_000_000, paidWork(b, b.Size.GetMillis())) // 0 for a build without a size
-	return rate
+	return build.RateOfPrice(escrow.Credits(price), paidWork(b, b.Size.GetMillis()))
 }
 
 func (s *story) firstBuild(b *gavelv1.Build) {

@@ -70,7 +70,7 @@ no farm and changes nothing.
 
 In a spot or a rate pool, ask your true cost. Your own rate decides only whether
 you win a build. A winner gets the next operator's rate, and is paid for the
-validations that it gives up. So winning pays at least as well as losing.
+validations that it gives up. So it earns at least what a loser can expect.
 
 A run is paid for the time that the other machines took. If yours takes twice as
 long as they do, ask twice the rate that this command computes. A worker that
