@@ -107,14 +107,14 @@ func TestWorkerConfig(t *testing.T) {
 	s := settings()
 	s.Host, s.GRPCPorts, s.Stake = "127.0.0.1", []int{1, 2, 3}, map[int]worker.Amount{8: 22_000_000}
 	c := WorkerConfig("/d", s, 8)
-	if *c.Price != 1_800_000 || c.Stake != 22_000_000 || cheat.Of(c) != "forge" || c.Operator != "operator-8" || c.Machine != "machine-8" || len(c.Endpoints) != 3 {
+	if *c.Rate != 17_000 || c.Stake != 22_000_000 || cheat.Of(c) != "forge" || c.Operator != "operator-8" || c.Machine != "machine-8" || len(c.Endpoints) != 3 {
 		t.Errorf("got %+v", c)
 	}
-	if c := WorkerConfig("/d", s, 1); *c.Price != 1_100_000 || cheat.Of(c) != "" || c.Stake != worker.Amount(defaultStake) {
+	if c := WorkerConfig("/d", s, 1); *c.Rate != 10_000 || cheat.Of(c) != "" || c.Stake != worker.Amount(defaultStake) {
 		t.Errorf("got %+v", c)
 	}
 	s.Private = true
-	if c := WorkerConfig("/d", s, 1); *c.Price != 1_100_000 || c.Stake != 0 {
+	if c := WorkerConfig("/d", s, 1); *c.Rate != 10_000 || c.Stake != 0 {
 		t.Errorf("a house pool's worker has a stake, or no price for spare capacity: %+v", c)
 	}
 }
