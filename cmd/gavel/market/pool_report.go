@@ -129,7 +129,7 @@ func (v *PoolView) sentence() string {
 		return "no bids; the builder is drawn at random"
 	}
 	if v.rules.PaysByTime() {
-		return "sealed bids, second price, every run paid by its time"
+		return fmt.Sprintf("sealed bids, second price, paid by time, validators at %s a core-second", v.rules.Rate.ValidatorRate)
 	}
 	return "sealed bids, second price"
 }
