@@ -47,6 +47,9 @@ func (a auctioned) timedPay() string {
 		return ""
 	}
 	text := " " + fullSentence(display.BuilderRateOf(a.Build).String())
+	if finish := a.GetScoring().GetFinish(); finish != nil && a.ceiling() > 0 && a.ceiling() < finish.Value-a.Reference {
+		text = fmt.Sprintf(" Few workers were free, so that price is cut to the ceiling, %s.", escrow.Credits(a.ceiling())) + text
+	}
 	if a.State != build.Settled.String() || a.Payment <= 0 {
 		return text + a.payment()
 	}

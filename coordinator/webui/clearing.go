@@ -117,7 +117,7 @@ func (c *clearing) Chart() *chart {
 	if c.Reserve/2 <= maximum {
 		maximum = max(maximum, c.Reserve)
 	}
-	drawn := newChart(c.Title+": demand and supply, in credits "+c.Unit+" over builds", 0, max(end, units+1), maximum)
+	drawn := newChart(c.Title+": demand and supply, in credits over builds", 0, max(end, units+1), maximum)
 	for x := int64(0); x <= drawn.to; x += roundStep(drawn.to / 2) {
 		drawn.mark(x, strconv.FormatInt(x, 10))
 	}

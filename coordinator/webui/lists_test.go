@@ -43,6 +43,7 @@ func TestPagesOfALongHistory(t *testing.T) {
 		{"/checkpoint", http.StatusOK, ".log\n"},
 		{"/market", http.StatusOK, "What builders were paid"},
 		{"/pool/spot", http.StatusOK, "The last auction: demand and supply"},
+		{"/pool/spot", http.StatusOK, "The last prices of a core-second"},
 		{"/pool/batch?from=18446744073709551615", http.StatusOK, "demand and supply"},
 		{"/pool/batch", http.StatusOK, ". Without "},
 		{"/pool/metered", http.StatusOK, "at most 0.1 a core-second"},

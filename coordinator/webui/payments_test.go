@@ -84,7 +84,7 @@ func TestFailedBuildBeginsWithItsError(t *testing.T) {
 
 // picturesFollowTheRecords reads the page of each kind of build that the state machine has played, in every lane.
 func (h *history) picturesFollowTheRecords(t *testing.T) {
-	seen := map[string]bool{}
+	seen := map[string]bool{"rate": false}
 	for _, at := range h.logged[len(h.logged)-listRows:] {
 		logged, err := h.Farm.SettledBuild(at.Build)
 		h.must(err)
@@ -109,8 +109,20 @@ func (h *history) picturesFollowTheRecords(t *testing.T) {
 			t.Errorf("build %.6x of lane %v has %d bids, and this picture:\n%s", b.ID, logged.Pool.Lane, len(b.Bids), spoken(picture))
 		}
 		plain := len(b.Bids) > 1 && b.Verdict == build.Agreed && len(b.Penalties) == 0 && b.Reference > 0 && b.Ceiling == 0 && len(b.Terms.Value.Steps) == 1
-		says(plain, "second price", fmt.Sprintf("The second price is %s. The winner was paid %[1]s.", b.Payment))
-		says(plain, "its bid", fmt.Sprintf(" %s second price;", b.Payment))
+		switch {
+		case !plain:
+		case logged.Pool.PaysByTime():
+			pay := b.BuilderPay(&logged.Pool)
+			says(true, "rate", fmt.Sprintf("Its rate is %s: the second price, %s, plus %s for the validations that it gives up. It was paid %s for ", pay.Rate(), pay.SecondPrice, pay.Forgone, b.Payment))
+			says(true, "its bid", fmt.Sprintf(" %s second price;", pay.SecondPrice))
+			c := auctionClearing(loggedBuild{logged})
+			if c.Unit != "a core-second" || c.Reserve != build.DefaultSpotRate || c.Offers[0].Paid != pay.Rate() || c.Offers[1].Price != pay.SecondPrice {
+				t.Errorf("the pool's page shows build %.6x, which pays %+v, as %+v", b.ID, pay, c)
+			}
+		default:
+			says(true, "second price", fmt.Sprintf("The second price is %s. The winner was paid %[1]s.", b.Payment))
+			says(true, "its bid", fmt.Sprintf(" %s second price;", b.Payment))
+		}
 		says(len(b.Penalties) > 0 && b.Builder() != nil, "default", " defaulted;")
 		says(b.Verdict == build.Failed && len(b.Attempts) == 3, "no upload", " not delivered;")
 		says(b.Verdict == build.Judged && b.Panelled, "dispute", " for a panel.")

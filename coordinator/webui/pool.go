@@ -26,6 +26,9 @@ type poolMarket struct {
 	Market build.Market
 	Able   []shownAbility // the pool's own
 	now    int64          // farm time
+
+	charted    []build.Quote // the prices that the pool's page draws, the oldest first
+	ChartsRate bool          // they are the rates of the pool's last builds, and not its price index
 }
 
 func readPool(v *gavelv1.PoolView, now int64) (*poolMarket, error) {
@@ -107,10 +110,28 @@ func (p *poolMarket) LastPaid() string {
 	return ""
 }
 
-// Prices returns a chart of the pool's price index, with a line for each kind of price. It returns nil if the index is
-// empty.
+// chartPrices chooses the prices that the pool's page draws. recent has the pool's last builds, the newest first.
+//
+// The index of a spot pool that pays by time has each best bid for its declared size, and each payment for its paid time.
+// A reader cannot compare those amounts, so the page draws the rates of the last auctions there.
+func (p *poolMarket) chartPrices(recent []loggedBuild) {
+	p.ChartsRate = p.Rules.Lane == build.LaneSpot && p.Rules.PaysByTime()
+	if !p.ChartsRate {
+		p.charted = p.Market.Index
+		return
+	}
+	for _, b := range slices.Backward(recent) {
+		if wasAuctioned(b) && b.Pool.PaysByTime() {
+			p.charted = append(p.charted,
+				build.Quote{At: b.Build.SettledAt, Kind: build.QuoteBestBid, Amount: b.Build.OwnBid(&b.Pool).Rate()},
+				build.Quote{At: b.Build.SettledAt, Kind: build.QuotePaid, Amount: b.Build.BuilderPay(&b.Pool).Rate()})
+		}
+	}
+}
+
+// Prices returns a chart of the pool's last prices, with a line for each kind of price. It returns nil if there are none.
 func (p *poolMarket) Prices() *chart {
-	index := p.Market.Index
+	index := p.charted
 	if len(index) == 0 {
 		return nil
 	}
@@ -135,7 +156,7 @@ type priceRow struct{ Kind, Prices string }
 // PriceRows returns the data of the chart Prices as table rows.
 func (p *poolMarket) PriceRows() (rows []priceRow) {
 	kinds := map[build.QuoteKind][]byte{}
-	for _, q := range p.Market.Index {
+	for _, q := range p.charted {
 		kinds[q.Kind] = fmt.Appendf(kinds[q.Kind], "; %s (%s)", q.Amount, p.When(q.At))
 	}
 	for _, kind := range wire.SortedKeys(kinds, cmp.Compare) {
@@ -169,6 +190,7 @@ func (w *Window) poolPage(v *visit) (*view, error) {
 		return nil, err
 	}
 	recent := slices.DeleteFunc(w.loggedBuilds(page), func(b loggedBuild) bool { return b.Pool.Name != name })
+	p.chartPrices(recent)
 	draws, err := w.drawRows(v, recent)
 	if err != nil {
 		return nil, err
