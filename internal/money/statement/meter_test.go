@@ -1,6 +1,9 @@
 package statement
 
 import (
+	"bytes"
+	"encoding/csv"
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,5 +54,35 @@ func TestBuildersLineHasItsWholeRate(t *testing.T) {
 		if got := strings.Join(pay.meter.columns(pay.amount), ","); got != c.want {
 			t.Errorf("%s: the builder's line has %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+// The formula is that of MONEY.md, without other_credits, which would make any line add up.
+func TestRateAndTimeGiveThePayOfEachRunInASpotPool(t *testing.T) {
+	books := NewBooks(november)
+	replay(whole, books.Observe)
+	_, text, err := books.Close()
+	rows := must(csv.NewReader(bytes.NewReader(must(text, err))).ReadAll())
+	passed := map[string]bool{}
+	for _, row := range rows {
+		if row[3] == kindBuild && row[6] == "spot" && row[11] != "" && row[20] == "passed" {
+			passed[row[5]] = true
+		}
+	}
+	checked := map[string]int{}
+	for _, row := range rows {
+		if !passed[row[5]] || row[1] == "treasury" || row[3] != kindPrice && row[3] != "validator" || strings.HasPrefix(row[10], "-") {
+			continue
+		}
+		cell := func(name string) int64 { return int64(must(escrow.Parse(row[slices.Index(header, name)]))) / 1000 }
+		rate, runs := must(escrow.Parse(row[13])), cell("runs")/1000
+		pay := build.PriceOfWork(rate, cell("cores")*(runs*cell("fixed_seconds")+cell("paid_seconds")))
+		if more := pay - must(escrow.Parse(row[10])); more < 0 || more >= escrow.Credits(runs) {
+			t.Errorf("the formula gives %s for %v", pay, row)
+		}
+		checked[row[3]]++
+	}
+	if checked[kindPrice] == 0 || checked["validator"] == 0 {
+		t.Errorf("the statement has only these lines of the pool: %v", checked)
 	}
 }
