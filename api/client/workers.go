@@ -71,7 +71,7 @@ type Worker struct {
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
 	// TwinWallMillis is the last time, in Unix milliseconds, at which two processes used the worker's key at once; 0 means never.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
-	// Stake and StakeNeeded are in micro-credits. StakeNeeded is the stake that a build with default terms needs in the
+	// Stake and StakeNeeded are in micro-credits. StakeNeeded is the stake that an ordinary build of a minute needs in the
 	// worker's pool. Understaked says that Stake is less than StakeNeeded; State does not reflect that.
 	Stake       int64 `json:"stake,omitempty"`
 	StakeNeeded int64 `json:"stake_needed,omitempty"`
