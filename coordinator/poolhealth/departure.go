@@ -9,7 +9,8 @@ import (
 )
 
 // Loss describes which builds a pool could no longer run after a worker leaves. It returns "" if default builds are not
-// affected, both with the workers' own tools and in images. It iterates over all workers of the pool several times.
+// affected, both with the workers' own tools and in images. For a market that cannot build now, it says what the market
+// would then lack. It iterates over all workers of the pool several times.
 func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	w, known := st.Worker(d.Worker)
 	if !known || !w.In(pool) {
@@ -19,15 +20,18 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	if err != nil {
 		return "" // the pool takes no default build anyway
 	}
-	var loss string
+	var loss, shortage string
 	lost, kept := 0, 0 // of the platforms on which builds begin now
 	var lostPlatform string
 	for _, platform := range append([]string{build.PlatformHost}, takeCensus(st, pool).images()...) {
 		before := first.prospect(st, build.Departure{}, platform)
+		after := first.prospect(st, d, platform)
 		if !begins(before) {
+			if pool.Lane != build.LaneHouse && after.Obstacle.Code == build.CodeTooFew && after.Domains < before.Domains {
+				shortage = "is further below its minimum: " + after.Obstacle.Detail
+			}
 			continue
 		}
-		after := first.prospect(st, d, platform)
 		if begins(after) {
 			kept++
 			if after.AcrossClasses && !before.AcrossClasses {
@@ -43,6 +47,9 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 			drain.Returns = true
 			lostPlatform, loss = platform, describeBlocked(after, first.prospect(st, drain, platform))
 		}
+	}
+	if lost+kept == 0 {
+		loss = shortage
 	}
 	switch {
 	case loss == "":
