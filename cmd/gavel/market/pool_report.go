@@ -111,6 +111,9 @@ func (v *PoolView) unitOf(kind build.QuoteKind) string {
 	if v.rules.Lane == build.LaneBatch || v.rules.Lane == build.LaneRate {
 		return v.unit()
 	}
+	if kind == build.QuoteBestBid && v.rules.PaysByTime() {
+		return "for the declared size"
+	}
 	return "a build"
 }
 
