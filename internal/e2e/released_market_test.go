@@ -115,9 +115,9 @@ func (m *switchingMarket) settled(b *marketBuild) *gavelv1.Build {
 
 func (m *switchingMarket) stakes() map[string]int64 {
 	stakes := map[string]int64{}
-	for _, a := range m.f.Balanced().Accounts {
+	for _, a := range m.f.Conserved().Accounts {
 		if a.Role == "worker" {
-			stakes[a.Name] = a.Stake
+			stakes[a.Name] = a.Stake + a.Held // an ask in the rate pool holds a bond
 		}
 	}
 	return stakes
