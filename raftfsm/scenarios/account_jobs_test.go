@@ -69,7 +69,7 @@ func TestBuildOutlastsItsJob(t *testing.T) {
 	account := f.must(f.startJob(job, 2))
 	id := f.must(f.command(job.Key, build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))
 	f.refused(build.CodeFunds, f.command(job.Key, build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))
-	f.auctioned(id, 1e6, 2e6, 3e6, 4e6, 5e6, 6e6, 7e6)
+	f.auctioned(id, 3e5, 4e5, 5e5, 6e5, 7e5, 8e5, 9e5)
 	if b := f.build(id); !f.state().Assignments(b.Attempts[0].Worker).Leases[0].Isolated || b.Operator != "buyer" {
 		t.Errorf("the builder must learn that the build is isolated, and its operator %q must be the payer's", b.Operator)
 	}
@@ -78,7 +78,7 @@ func TestBuildOutlastsItsJob(t *testing.T) {
 	f.snapshotRestore(1)
 	f.run(id, func(int, *build.Attempt) (string, build.Status) { return "same", build.StatusExited })
 	f.deliver(id)
-	const cost = 4_100_000 // the second price, two validators and the auctioneer
+	const cost = 2_700_000 // 0.4 + 2/6 · (1 − 0.4) for the builder, two validators and the auctioneer
 	if !f.build(id).Verified() || f.balance(account) != 0 || f.balance(payer) != 1000*escrow.One-cost {
 		t.Errorf("the build is %v; the job has %v and the payer %v", f.build(id).State, f.balance(account), f.balance(payer))
 	}

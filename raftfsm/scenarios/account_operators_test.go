@@ -35,17 +35,18 @@ func TestPrivateFarmSellsSpareCapacity(t *testing.T) {
 	f.must(f.command(f.admin, build.TypeMint, &build.Money{Account: build.AccountID(customer), Amount: 100 * credit}))
 	terms := f.terms(build.LaneSpot)
 	terms.Pool = "spare"
-	f.refusedFor("have the stake", f.command(customer, build.TypeSubmit, &build.Submit{Terms: terms}))
+	f.refusedFor("the market lacks 6 sellers", f.command(customer, build.TypeSubmit, &build.Submit{Terms: terms}))
 	for _, k := range f.workers {
 		f.must(f.command(f.admin, build.TypeMint, &build.Money{Account: build.AccountID(k), Amount: 500 * credit}))
 		f.must(f.command(k, build.TypeStake, &build.Stake{Amount: 500 * credit}))
 	}
 	sold := f.submit(2, terms)
-	f.auctioned(sold, prices(6)...)
+	f.auctioned(sold, bids(6)...)
 	own := f.submit(0, f.terms(build.LaneHouse))
 	f.duties()
 	f.work([]ID{sold, own})
-	if a, b := f.build(sold), f.build(own); a.Verdict != build.Agreed || a.Payment != prices(6)[1] || b.Verdict != build.Agreed || len(b.Transfers) > 0 {
+	// The builder gets 0.65 + 2/5 · (1 − 0.65).
+	if a, b := f.build(sold), f.build(own); a.Verdict != build.Agreed || a.Payment != 790_000 || b.Verdict != build.Agreed || len(b.Transfers) > 0 {
 		t.Errorf("the sold build is %v for %v; the farm's own is %v with %d transfers", a.Verdict, a.Payment, b.Verdict, len(b.Transfers))
 	}
 

@@ -108,6 +108,7 @@ func hostileAuctioneer(t *testing.T, f *farm, rng *rand.Rand) {
 	f.duties() // clears
 	value := func(promise int64) escrow.Credits {
 		switch ms := -promise; {
+		case ms == 0: // without a promise the declared time counts
 		case ms < 2_000:
 			return 10 * credit
 		case ms < 9_000:

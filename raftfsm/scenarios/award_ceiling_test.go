@@ -4,16 +4,26 @@ import (
 	"testing"
 
 	. "gavel/raftfsm"
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
 // submitSized submits a build of the given seconds and thousandths of a core.
-func (f *farm) submitSized(seconds int64, cpuMillis uint32) ID {
+func (f *farm) submitSized(seconds int64, cpuMillis uint32, changes ...func(*build.Terms)) ID {
 	terms := f.terms(build.LaneSpot)
 	terms.TimeoutMillis = max(terms.TimeoutMillis, seconds*1000)
 	terms.Size = build.Size{Millis: seconds * 1000, CPUMillis: cpuMillis}
+	for _, change := range changes {
+		change(&terms)
+	}
+	terms.Budget = max(terms.Budget, f.leastSpotBudget(&terms))
 	return f.submit(0, terms)
+}
+
+// scored makes a build worthless after a day, so that its auction is a score auction.
+func scored(t *build.Terms) {
+	t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: 86_400_000})
 }
 
 // A build of five minutes waited for ten beside idle workers, under the ceiling of a build of one second.
@@ -60,15 +70,15 @@ func TestCeilingRateNeedsItsRuleAndRange(t *testing.T) {
 
 func TestPricedOutBuildRecordsTheLowestBid(t *testing.T) {
 	f, _ := crowdedFarm(t, build.NewestRules, 1)
-	id := f.submitSized(150, 1000)
+	id := f.submitSized(74, 1000, scored) // twice the validators' pay for it is 2.9608
 	f.auctioned(id, 5*credit, 4*credit)
 	f.snapshotRestore(1)
 	f.same()
-	if b := f.build(id); b.State != build.Queued || b.PricedOut.Bid != 4*credit || b.PricedOut.Ceiling != 3*credit || b.PricedOut.Until <= f.state().Now() {
+	if b := f.build(id); b.State != build.Queued || b.PricedOut.Bid != 4*credit || b.PricedOut.Ceiling != 2_960_800 || b.PricedOut.Until <= f.state().Now() {
 		t.Fatalf("the build is %v with %+v", b.State, b.PricedOut)
 	}
 	f.tick(1_000)
-	f.auctioned(id, 3*credit)
+	f.auctioned(id, 2*credit)
 	if b := f.build(id); b.State != build.Awarded || b.PricedOut != (build.PricedOut{}) {
 		t.Errorf("the build is %v with %+v", b.State, b.PricedOut)
 	}

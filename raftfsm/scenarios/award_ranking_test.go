@@ -56,14 +56,15 @@ func flatFarm(t *testing.T, lane build.Lane, s build.Settings) *farm {
 
 // One worker won 22 of 22 auctions. With an equal chance the three lowest share them, at the fourth bid.
 func TestEqualChanceSharesTheWork(t *testing.T) {
-	for _, lane := range []build.Lane{build.LaneSpot, build.LaneLease} {
+	// A spot pool adds 2/7 · (1 − 0.75), rounded up to a rate of 16,429.
+	for lane, fourth := range map[build.Lane]escrow.Credits{build.LaneSpot: 821_450, build.LaneLease: bids(8)[3]} {
 		f, wins := flatFarm(t, lane, build.Settings{Chance: 3}), map[int]int{}
 		for range 22 {
 			id := f.submit(0, f.terms(lane))
-			f.auctioned(id, prices(8)...)
+			f.auctioned(id, bids(8)...)
 			wins[f.builderOf(id)]++
 			f.work([]ID{id})
-			if got := f.build(id).Payment; got != prices(8)[3] {
+			if got := f.build(id).Payment; got != fourth {
 				t.Fatalf("the builder is paid %v, want the fourth bid", got)
 			}
 		}
@@ -79,25 +80,24 @@ func TestEqualChanceSkipsTheBusyAndReplacesDefaulters(t *testing.T) {
 	first, second := f.submit(0, f.terms(build.LaneSpot)), f.submit(0, f.terms(build.LaneSpot))
 	f.duties()
 	var opens []build.Command
-	for w, p := range prices(5) {
+	for w, p := range bids(5) {
 		opens = append(opens, f.sealBid(second, w, p, 0))
 	}
 	f.openBids(first, f.sealBid(first, 1, credit, 0)) // worker 1 is busy from now on
 	f.openBids(second, opens...)
 	w, b := f.builderOf(second), f.build(second)
-	if w != 0 && w != 2 || !b.Bids[1].Skipped || b.Reference != 10*credit-prices(5)[3] {
+	if w != 0 && w != 2 || !b.Bids[1].Skipped || b.Reference != 10*credit-bids(5)[3] {
 		t.Fatalf("worker %d wins at the reference %v, want worker 0 or 2 at the bid of worker 3", w, b.Reference)
 	}
-	had := f.balance(b.Builder().Worker)
 	f.must(f.command(f.workers[w], build.TypeAbandon, &build.LeaseRef{Build: second, Lease: b.Builder().Lease(second)}))
 	if next := f.builderOf(second); next != 2-w && next != 3 {
 		t.Errorf("worker %d succeeds worker %d", next, w)
 	}
-	if lost := had - f.balance(build.AccountID(f.workers[w])); lost != credit {
-		t.Errorf("the defaulter pays %v, want a fee", lost)
-	}
 	f.work([]ID{first, second})
-	if got := f.build(second).Payment; got != prices(5)[3] {
+	if lost := -gained(f.build(second), f.build(second).Attempts[0].Worker); lost != 2*credit {
+		t.Errorf("the defaulter pays %v, want the pay of two runs", lost)
+	}
+	if got := f.build(second).Payment; got != 821_450 { // 0.75 + 2/7 · (1 − 0.75)
 		t.Errorf("the successor is paid %v, want the price of the first award", got)
 	}
 	f.same()
@@ -108,20 +108,20 @@ func TestBiddingWaitsForASecondBid(t *testing.T) {
 	f := flatFarm(t, build.LaneSpot, build.Settings{})
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.duties()
-	first := f.sealBid(id, 0, prices(2)[0], 0)
+	first := f.sealBid(id, 0, bids(2)[0], 0)
 	for range 10 {
 		f.tick(250)
 		f.duties()
 	}
 	f.snapshotRestore(1)
-	second := f.sealBid(id, 1, prices(2)[1], 0)
+	second := f.sealBid(id, 1, bids(2)[1], 0)
 	f.tick(250)
 	if !f.build(id).BiddingDone {
 		t.Error("bidding goes on after the second bid")
 	}
 	f.openBids(id, first, second)
 	f.work([]ID{id})
-	if got := f.build(id).Payment; got != prices(2)[1] {
+	if got := f.build(id).Payment; got != secondPay {
 		t.Errorf("the builder is paid %v, want the second bid", got)
 	}
 	f.same()
@@ -228,9 +228,10 @@ func TestHolderDoesNotWaitForItsBusyWorker(t *testing.T) {
 	f.same()
 }
 
-// The value is 10 until 5 s, 6 until 20 s and then 0. Worker 0 asks 3 for 2 s, and worker 1 asks 1 for 10 s.
+// The value is 10 until 5 s, 6 until 20 s and then 0. Worker 0 asks 3 for 2 s, and worker 1 asks 1 for 10 s. That is
+// the validators' rate, so the winner gives up nothing unless lateness takes its whole price: then it gets 2/7 of a credit.
 func TestScoreAuctionPaysTheValueDelivered(t *testing.T) {
-	for took, want := range map[int64]escrow.Credits{1_000: 5 * credit, 6_000: credit, 30_000: 0} {
+	for took, want := range map[int64]escrow.Credits{1_000: 5 * credit, 6_000: credit, 30_000: 285_750} {
 		f := flatFarm(t, build.LaneSpot, build.Settings{})
 		terms := f.terms(build.LaneSpot)
 		terms.Value.Steps = append(terms.Value.Steps, auction.Step{StartMillis: 5_000, Value: 6 * credit}, auction.Step{StartMillis: 20_000})
@@ -246,15 +247,27 @@ func TestScoreAuctionPaysTheValueDelivered(t *testing.T) {
 	}
 }
 
+// The fine for the limit ended the hold on the builder's stake, so the price that it owed was recorded and never taken.
+func TestAClaimedTimeoutSavesNoNegativePrice(t *testing.T) {
+	// With pay by time the builder owes 2 less 0.28575 for the validations that it gives up, and a fine of 1.
+	for rules, want := range map[build.Rules]escrow.Credits{build.RulesPaid: 2 * credit, build.NewestRules: 2_714_250} {
+		f, _ := spotUnder(t, rules)
+		id := f.submit(0, f.terms(build.LaneSpot))
+		f.auctioned(id, -50*credit, -2*credit)
+		if lost := -f.builderEnds(id, "", build.StatusTimeout); lost != want {
+			t.Errorf("rules %d: the builder loses %v, want %v", rules, lost, want)
+		}
+	}
+}
+
 func TestNegativePrices(t *testing.T) {
+	const forgone = 285_750 // 2/7 of a credit, rounded up to a rate of 5,715
 	for name, c := range map[string]struct {
 		second, want escrow.Credits
-		status       build.Status
 	}{
-		"one bid below 0":    {2 * credit, 2 * credit, build.StatusExited},
-		"two":                {-2 * credit, -2 * credit, build.StatusExited},
-		"both below −R":      {-40 * credit, -10 * credit, build.StatusExited},
-		"a timeout, claimed": {-2 * credit, -2 * credit, build.StatusTimeout},
+		"one bid below 0": {bids(2)[1], secondPay},
+		"two":             {-2 * credit, forgone - 2*credit},
+		"both below −R":   {-40 * credit, forgone - 10*credit},
 	} {
 		f := flatFarm(t, build.LaneSpot, build.Settings{})
 		before := f.balance(build.AccountID(f.requesters[0]))
@@ -262,17 +275,11 @@ func TestNegativePrices(t *testing.T) {
 		f.auctioned(id, -50*credit, c.second)
 		builder := f.build(id).Builder().Worker
 		had := f.balance(builder)
-		f.run(id, func(_ int, a *build.Attempt) (string, build.Status) {
-			if a.Worker == builder {
-				return "right", c.status
-			}
-			return honest(0, a)
-		})
 		f.work([]ID{id})
 		if b := f.build(id); b.State != build.Settled || b.Payment != c.want || f.balance(builder)-had > c.want {
 			t.Errorf("%s: %v, the payment is %v and the builder has %v more, want %v", name, b.State, b.Payment, f.balance(builder)-had, c.want)
 		}
-		if paid := f.left(0, before); c.status == build.StatusExited && paid != c.want+2*credit+credit/10 {
+		if paid := f.left(0, before); paid != c.want+2*credit+credit/10 {
 			t.Errorf("%s: the requester has paid %v", name, paid)
 		}
 		f.same()

@@ -73,7 +73,7 @@ func TestTheLastAnswerClosesTheAuction(t *testing.T) {
 			id := f.opened(build.LaneSpot)
 			var opens []build.Command
 			var passed []ID
-			for w, price := range prices(8) {
+			for w, price := range bids(8) {
 				f.tick(10)
 				f.wantState(id, build.Bidding)
 				if slices.Contains(passing, w) {
@@ -93,7 +93,7 @@ func TestTheLastAnswerClosesTheAuction(t *testing.T) {
 			if b.ClosedAt != b.OpenedAt+80 || b.AwardedAt != b.ClosedAt || !slices.Equal(b.Passed, passed) || len(b.Barred) > 0 {
 				t.Errorf("opened at %d, closed at %d, awarded at %d, %d passed, %d barred", b.OpenedAt, b.ClosedAt, b.AwardedAt, len(b.Passed), len(b.Barred))
 			}
-			if f.builderOf(id) != 0 || b.Payment != prices(8)[1] {
+			if f.builderOf(id) != 0 || b.Payment != secondPay {
 				t.Errorf("worker %d is paid %v, want the second price for the first", f.builderOf(id), b.Payment)
 			}
 		})
@@ -151,14 +151,14 @@ func TestTheAuctionWaitsForABusyWorker(t *testing.T) {
 	if f.worker(0).Idle() {
 		t.Fatal("the cheapest worker is not busy")
 	}
-	opens := []build.Command{f.sealBid(id, 1, 2*credit, 1000), f.sealBid(id, 2, 3*credit, 1000)}
+	opens := []build.Command{f.sealBid(id, 1, bids(3)[1], 1000), f.sealBid(id, 2, bids(3)[2], 1000)}
 	f.othersPass(id, 0)
 	f.wantState(id, build.Bidding)
 	f.must(f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: other}))
 	f.tick(299)
-	opens = append(opens, f.sealBid(id, 0, credit, 1000))
+	opens = append(opens, f.sealBid(id, 0, bids(3)[0], 1000))
 	f.wantState(id, build.Revealing)
-	if b := f.completed(id, opens...); f.builderOf(id) != 0 || b.Payment != 2*credit {
+	if b := f.completed(id, opens...); f.builderOf(id) != 0 || b.Payment != secondPay {
 		t.Errorf("worker %d is paid %v", f.builderOf(id), b.Payment)
 	}
 }

@@ -20,7 +20,7 @@ func eachGuard(t *testing.T, play func(t *testing.T, rules build.Rules, guarded 
 // and the bond that they are told. Worker 0 colludes, and asks 9 credits.
 func (f *farm) willing(id ID) []escrow.Credits {
 	f.duties()
-	out := prices(len(f.workers))
+	out := bids(len(f.workers))
 	out[0] = 9 * credit
 	for w, k := range f.workers {
 		asked := f.state().Assignments(build.AccountID(k))
@@ -39,7 +39,7 @@ func TestDecoyBidsDoNotRaiseThePrice(t *testing.T) {
 		f.lockStakes(1, 1)
 		id := f.submit(0, f.terms(build.LaneSpot))
 		f.auctioned(id, f.willing(id)...)
-		want := map[bool]escrow.Credits{false: 10 * credit, true: prices(8)[2]}[guarded]
+		want := map[bool]escrow.Credits{false: 10 * credit, true: 785_750}[guarded] // 0.7 + 2/7 · (1 − 0.7), at a rate of 15,715
 		if got := f.builderEnds(id, "right", build.StatusExited); got != want {
 			t.Errorf("the builder is paid %v, want %v", got, want)
 		}
@@ -109,8 +109,9 @@ func (f *farm) cancelAll(ids []ID) {
 }
 
 // Under rules 7 the last free worker was paid the maximum price, whatever it bid. The decoys take the
-// others' slots or their stake, and are cancelled as soon as the auction is open.
-func TestCrowdedAuctionHasACeiling(t *testing.T) {
+// others' slots or their stake, and are cancelled as soon as the auction is open. Now it gets the
+// validators' rate.
+func TestCrowdedAuctionLimitsThePrice(t *testing.T) {
 	eachGuard(t, func(t *testing.T, rules build.Rules, guarded bool) {
 		for slots := uint32(1); slots <= 2; slots++ {
 			f, decoys := crowdedFarm(t, rules, slots)
@@ -119,7 +120,7 @@ func TestCrowdedAuctionHasACeiling(t *testing.T) {
 			f.cancelAll(decoys)
 			f.snapshotRestore(1)
 			f.auctioned(id, credit)
-			want := map[bool]escrow.Credits{false: 10 * credit, true: 2 * credit}[guarded]
+			want := map[bool]escrow.Credits{false: 10 * credit, true: credit}[guarded]
 			if got := f.builderEnds(id, "right", build.StatusExited); got != want {
 				t.Errorf("%d slots: the lone bidder is paid %v, want %v", slots, got, want)
 			}
@@ -131,6 +132,7 @@ func TestCrowdedAuctionHasACeiling(t *testing.T) {
 func TestDearBuildWaitsForHalfOfItsTime(t *testing.T) {
 	f, _ := crowdedFarm(t, build.NewestRules, 1)
 	terms := f.terms(build.LaneSpot)
+	scored(&terms)
 	terms.DeadlineMillis = f.state().Now() + 30_000
 	id := f.submit(0, terms)
 	for _, want := range []build.State{build.Queued, build.Queued, build.Awarded} {

@@ -101,10 +101,10 @@ func TestFinishedResult(t *testing.T) {
 	f.duties()
 	f.work([]ID{id})
 	b = f.build(id)
-	if b.Verdict != build.Agreed || b.Payment != 5*credit { // V(0.3 s) − reference
+	if b.Verdict != build.Agreed || b.Payment != credit { // V(0.3 s) − reference is 5, the rival's price, of which the validators' rate allows 1
 		t.Errorf("%v, paid %v", b.Verdict, b.Payment)
 	}
-	if got := f.left(0, before); got != 5*credit+2*credit+credit/10 {
+	if got := f.left(0, before); got != credit+2*credit+credit/10 {
 		t.Errorf("%v left escrow", got)
 	}
 	f.same()
@@ -151,7 +151,7 @@ func TestFinishedResultThatIsForged(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, finishedTerms(f))
 	forged := finishedResult("forged")
-	f.bidding(id, map[int]finishedBid{0: {credit, 0, forged}, 1: {4 * credit, 1_000, nil}})
+	f.bidding(id, map[int]finishedBid{0: {bids(2)[0], 0, forged}, 1: {bids(2)[1], -1_000, nil}})
 	lease := f.build(id).Builder().Lease(id)
 	f.must(f.command(f.workers[0], build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}))
 	f.must(f.commitTo(0, id, lease, forged))
@@ -163,7 +163,7 @@ func TestFinishedResultThatIsForged(t *testing.T) {
 		return "right", build.StatusExited
 	})
 	f.deliver(id)
-	if b := f.build(id); b.Verdict != build.Judged || !b.Builder().Slashed || f.left(0, before) != 4*credit+2*credit+credit/10 { // P + kf + a, as ever
+	if b := f.build(id); b.Verdict != build.Judged || !b.Builder().Slashed || f.left(0, before) != secondPay+2*credit+credit/10 { // P + kf + a, as ever
 		t.Errorf("%v, slashed %v, %v left escrow", b.Verdict, b.Builder().Slashed, f.left(0, before))
 	}
 	f.same()

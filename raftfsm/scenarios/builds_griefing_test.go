@@ -68,7 +68,7 @@ func TestCancelledDemandIsPaidFor(t *testing.T) {
 // validators deliver them, and the builder pays for that.
 func TestKeptBackOutputsAreBuiltAgain(t *testing.T) {
 	eachGuard(t, func(t *testing.T, rules build.Rules, guarded bool) {
-		for lane, price := range map[build.Lane]escrow.Credits{build.LaneSpot: credit / 4, build.LaneBatch: credit / 4, build.LaneLottery: credit} {
+		for lane, price := range map[build.Lane]escrow.Credits{build.LaneSpot: rareSpotPay, build.LaneBatch: credit / 4, build.LaneLottery: credit} {
 			f, id, had := awardedUnder(t, rules, lane, 1_000)
 			builder := f.build(id).Builder().Worker
 			earned := f.balance(builder)
@@ -116,7 +116,7 @@ func TestLoneWrongResultPaysForItsDispute(t *testing.T) {
 			f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 2, drop: 10_000 * credit, stake: stake, seed: 7, under: rules})
 			had := f.balance(build.AccountID(f.requesters[0]))
 			id := f.submit(0, f.terms(build.LaneSpot))
-			f.auctioned(id, prices(8)...)
+			f.auctioned(id, bids(8)...)
 			f.run(id, func(w int, a *build.Attempt) (string, build.Status) {
 				if a.Round == build.RoundFirst && a.Seat == 1 {
 					return "wrong", build.StatusExited
@@ -124,7 +124,7 @@ func TestLoneWrongResultPaysForItsDispute(t *testing.T) {
 				return honest(w, a)
 			})
 			f.deliver(id)
-			ordinary := prices(8)[1] + 2*credit + credit/10
+			ordinary := secondPayUnder(rules) + 2*credit + credit/10
 			if more, want := f.left(0, had)-ordinary, map[bool]escrow.Credits{false: 3 * credit}[guarded]; more != want {
 				t.Errorf("stakes of %v: the dispute costs the requester %v, want %v", stake, more, want)
 			}
@@ -185,7 +185,7 @@ func TestFullStoreCostsAnUnsampledBuilderNothing(t *testing.T) {
 		f.run(id, honest)
 		f.tick(f.genesis.Params.LeaseMillis)
 	}
-	if b := f.build(id); b.Verdict != build.Failed || !b.KeptBack || b.Payment != credit/4 {
+	if b := f.build(id); b.Verdict != build.Failed || !b.KeptBack || b.Payment != rareSpotPay {
 		t.Errorf("the verdict is %v, and the builder is paid %v", b.Verdict, b.Payment)
 	}
 }

@@ -86,7 +86,7 @@ func TestForfeit(t *testing.T) {
 func TestMismatch(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	cheat := -1
 	// First round: one validator lodges garbage.
 	for again := true; again; {
@@ -123,7 +123,7 @@ func TestMismatch(t *testing.T) {
 	if b.Verdict != build.Judged || b.Builder().Slashed {
 		t.Fatalf("verdict %v: %s", b.Verdict, b.Reason)
 	}
-	if got := f.left(0, before); got != prices(8)[1]+2*credit+credit/10 {
+	if got := f.left(0, before); got != secondPay+2*credit+credit/10 {
 		t.Errorf("the requester paid %v, want P + kf + a: the slash pays what the dispute cost", got)
 	}
 	f.same()
@@ -159,7 +159,7 @@ func TestTimeoutIsNotSlashed(t *testing.T) {
 func TestUploaders(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	f.run(id, honest)
 	if up := f.state().Assignments(f.build(id).Builder().Worker).Uploads; len(up) != 1 {
 		t.Fatalf("the winner is asked for %d uploads", len(up))
@@ -170,24 +170,24 @@ func TestUploaders(t *testing.T) {
 		t.Fatalf("seat %d is asked next", a.Seat)
 	}
 	f.deliver(id)
-	if got, want := f.left(0, before), prices(8)[1]+2*credit+credit/10; got != want {
+	if got, want := f.left(0, before), secondPay+2*credit+credit/10; got != want {
 		t.Errorf("%v left escrow, want P + kf + a = %v, because the winner pays for the upload", got, want)
 	}
 	id = f.submit(0, f.terms(build.LaneSpot))
 	before = f.balance(build.AccountID(f.requesters[0])) + b.Terms.Budget
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	f.run(id, honest)
 	for range 3 {
 		f.uploadEnds(id) // each holder's assignment begins when the one before it lapsed
 	}
 	b = f.build(id)
-	if b.Verdict != build.Failed || b.Payment != prices(8)[1] {
+	if b.Verdict != build.Failed || b.Payment != secondPay {
 		t.Fatalf("verdict %v, payment %v: all three had the result, so the store is at fault and the builder is paid", b.Verdict, b.Payment)
 	}
 	if !strings.Contains(b.Reason, "the farm's store is full") {
 		t.Errorf("the reason is %q", b.Reason)
 	}
-	if got, want := f.left(0, before), prices(8)[1]+2*credit+credit/10; got != want {
+	if got, want := f.left(0, before), secondPay+2*credit+credit/10; got != want {
 		t.Errorf("%v left escrow, want P + kf + a = %v", got, want)
 	}
 	f.same()
@@ -312,7 +312,9 @@ func TestBusyBidderIsPassedOver(t *testing.T) {
 // Bidders that never open send a build round the queue; what it holds stays bounded.
 func TestEndlessAuctions(t *testing.T) {
 	f, _ := spot(t)
-	busy := f.submit(0, f.terms(build.LaneSpot))
+	long := f.terms(build.LaneSpot)
+	long.Size.Millis, long.Reserve, long.Budget = 150_000, 13*credit, 40*credit // it may run for ten minutes
+	busy := f.submit(0, long)
 	f.auctioned(busy, credit)
 	lease := f.build(busy).Builder().Lease(busy)
 	id := f.submit(1, f.terms(build.LaneSpot))

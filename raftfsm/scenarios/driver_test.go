@@ -274,7 +274,11 @@ func (f *farm) snapshotRestore(i int) {
 	f.replicas[i] = fresh
 }
 
-// terms are a plain build's.
+// creditMillis is the time for which a validator earns one credit at the default rate. A run that reports no time is
+// paid for the declared one.
+const creditMillis = 49_980
+
+// terms are a plain build's. A validator earns one credit for it.
 func (f *farm) terms(lane build.Lane) build.Terms {
 	t := build.Terms{
 		Pool: "pool", ActionBytes: 100, Platform: "host", TimeoutMillis: 600_000, Validators: 2, SamplePPM: 1_000_000,
@@ -289,7 +293,16 @@ func (f *farm) terms(lane build.Lane) build.Terms {
 		t.Value = auction.Constant(t.Reserve)
 		t.Budget = t.MinBudget(&f.genesis.Params)
 	}
+	if lane == build.LaneSpot && f.state().Rules().Has(build.RuleSpotPaysByTime) {
+		t.Size = build.Size{Millis: creditMillis, CPUMillis: 1_000}
+		t.Budget = f.leastSpotBudget(&t)
+	}
 	return t
+}
+
+// leastSpotBudget is the least budget of terms in a spot pool with the default prices.
+func (f *farm) leastSpotBudget(t *build.Terms) escrow.Credits {
+	return (&build.Pool{Lane: build.LaneSpot}).Under(f.state().Rules()).LeastBudget(&f.genesis.Params, t)
 }
 
 func (f *farm) submit(requester int, t build.Terms) ID {

@@ -96,6 +96,7 @@ func TestAPoolWithPricesRefusesASizeThatTooFewHave(t *testing.T) {
 		f := newSizedFarm(t, build.LaneSpot, c.sizes)
 		terms := f.terms(build.LaneSpot)
 		sizeOf(c.cpuMillis, c.gibibytes)(&terms)
+		terms.Budget = f.leastSpotBudget(&terms)
 		if out := f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); !strings.HasSuffix(out, "works is "+c.want) {
 			t.Errorf("%+v: the refusal is %q", c, out)
 		}

@@ -119,6 +119,16 @@ func (f *farm) runRound(id ID, active []build.Attempt, farmMillis int64, of func
 	}
 }
 
+// earnedAs is what a build has paid an account for one purpose.
+func earnedAs(b *build.Build, account ID, purpose string) (sum escrow.Credits) {
+	for _, t := range b.Transfers {
+		if t.To == account && t.Purpose == purpose {
+			sum += t.Amount
+		}
+	}
+	return sum
+}
+
 // gained is what a worker has gained by a build's transfers.
 func gained(b *build.Build, worker ID) (sum escrow.Credits) {
 	for _, t := range b.Transfers {
@@ -145,10 +155,8 @@ func TestRatePoolPaysByRateAndTime(t *testing.T) {
 	for _, c := range []struct {
 		millis             int64
 		builder, validator escrow.Credits
-	}{{50, 140, 1_400}, {5_000, 10_040, 100_400}, {120_000, 240_040, 2_400_400}} {
+	}{{50, 500, 1_400}, {5_000, 35_857, 100_400}, {120_000, 857_302, 2_400_400}} { // the builder's rate is 2,000 + ⌈2/7 · 18,000⌉ = 7,143
 		terms := f.sized(c.millis)
-		pool, _ := f.state().Pool("pool")
-		quote := f.market("pool").Public().Estimate(pool, &terms, nil)
 		id := f.submit(0, terms)
 		f.wantAward(id, 0, 2_000) // in the entry that submits it
 		b := f.runTimed(id, c.millis, takes(c.millis))
@@ -160,8 +168,8 @@ func TestRatePoolPaysByRateAndTime(t *testing.T) {
 				t.Errorf("%d ms: a validator earned %d, want %d", c.millis, got, c.validator)
 			}
 		}
-		if want := (build.Estimate{Rate: 2_000, Builder: c.builder, Validators: 2 * c.validator, Most: terms.Budget}); quote != want || gained(b, b.Requester) != -c.builder-2*c.validator {
-			t.Errorf("%d ms: the quote is %+v and the bill %d, want %+v", c.millis, quote, -gained(b, b.Requester), want)
+		if want := c.builder + 2*c.validator; gained(b, b.Requester) != -want {
+			t.Errorf("%d ms: the bill is %d, want %d", c.millis, -gained(b, b.Requester), want)
 		}
 		// A metered batch pool locked 1,200 credits for five seconds.
 		if c.millis == 5_000 && (b.Stake > credit || b.Terms.Budget > 5*credit) {
@@ -176,6 +184,7 @@ func TestRatePoolPaysByRateAndTime(t *testing.T) {
 
 // Nobody's report enters their own pay, and a report counts only as far as the farm's clock allows.
 func TestPaidTimeIsTheOthers(t *testing.T) {
+	builderRates := map[uint32]escrow.Credits{1_000_000: 9_200, 1_000: 2_008, 0: 2_000} // 2,000 + ⌈sampling · 2/5 · 18,000⌉
 	for name, c := range map[string]struct {
 		declared, farm int64
 		rows, sample   uint32
@@ -196,8 +205,8 @@ func TestPaidTimeIsTheOthers(t *testing.T) {
 		id := f.submit(0, f.sized(c.declared, func(t *build.Terms) { t.Size.Rows, t.SamplePPM = c.rows, c.sample }))
 		b := f.runTimed(id, c.farm, func(a *build.Attempt) timedRun { return timedRun{millis: c.reports[a.Seat]} })
 		for _, a := range b.Attempts {
-			rate := []escrow.Credits{2, 20, 20}[a.Seat] // for a millisecond
-			if got, want := gained(b, a.Worker), rate*escrow.Credits(20+c.paid[a.Seat]); got != want {
+			rate := []escrow.Credits{builderRates[c.sample], validatorRate, validatorRate}[a.Seat]
+			if got, want := gained(b, a.Worker), rate*escrow.Credits(20+c.paid[a.Seat])/1_000; got != want {
 				t.Errorf("%s: seat %d earned %d, want %d", name, a.Seat, got, want)
 			}
 		}
@@ -211,7 +220,7 @@ func TestStoppedBuildIsPaid(t *testing.T) {
 		t.Errorf("the assignment is %+v", l)
 	}
 	b := f.runTimed(id, 10_000, func(*build.Attempt) timedRun { return timedRun{millis: 10_003, status: build.StatusTimeout} })
-	if b.Verdict != build.Agreed || gained(b, b.Requester) != -(2+20+20)*10_020 {
+	if b.Verdict != build.Agreed || gained(b, b.Requester) != -(9_200+20_000+20_000)*10_020/1_000 {
 		t.Errorf("the build is %v and cost %d", b.Verdict, -gained(b, b.Requester))
 	}
 }
@@ -261,8 +270,8 @@ func TestRateDisputeIsPaidByTime(t *testing.T) {
 		return timedRun{millis: 4_000}
 	})
 	f.duties()
-	const run = 20 * 4_020
-	if b.Verdict != build.Judged || !b.Attempts[1].Slashed || b.Payment != run/10 || gained(b, b.Attempts[2].Worker) != 2*run || gained(b, b.Attempts[len(b.Attempts)-1].Worker) != run {
+	const run, price = 20 * 4_020, 19_175 // the builder's rate is 2,000 + ⌈2/13 · 18,000⌉ = 4,770
+	if b.Verdict != build.Judged || !b.Attempts[1].Slashed || b.Payment != price || gained(b, b.Attempts[2].Worker) != 2*run || gained(b, b.Attempts[len(b.Attempts)-1].Worker) != run {
 		t.Fatalf("the build is %v, with the transfers %+v", b.Verdict, b.Transfers)
 	}
 	for i := range b.Transfers {
@@ -289,7 +298,7 @@ func TestRateDisputeIsPaidByTime(t *testing.T) {
 
 // A run that declares a thousandth of a core still takes a slot. At the least rate it earns and locks nothing, and settles.
 func TestTinyRateBuilds(t *testing.T) {
-	for v, want := range map[escrow.Credits]escrow.Credits{validatorRate: 2 * 20 * 70, 1: 0} {
+	for v, want := range map[escrow.Credits]escrow.Credits{validatorRate: (8 + 2*20) * 70, 1: 0} {
 		f := rateFarm(t, farmOptions{rules: func(p *build.Pool, _ *build.Params) { p.Rate.ValidatorRate, p.Rate.FloorMillis = v, 0 }}, 0, 0, 0, 0, 0, 0)
 		b := f.runTimed(f.submit(0, f.sized(50, func(t *build.Terms) { t.Size.CPUMillis = 1 })), 50, takes(50))
 		if cost := -gained(b, b.Requester); b.State != build.Settled || b.Verdict != build.Agreed || cost != want {

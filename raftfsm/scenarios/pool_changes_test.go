@@ -39,13 +39,19 @@ func TestBuildsKeepTheirPrices(t *testing.T) {
 		f := newTooledFarm(t, lane, "aaaaaaa", 0)
 		usual := validatorEarned(f.ends(f.awarded(), honest))
 		first := f.awarded()
-		f.must(f.setPool(build.SetPool{Prices: pricesTimes(lane, 1, 2)}))
+		half := pricesTimes(lane, 1, 2)
+		if lane == build.LaneSpot {
+			half.SpotRate = validatorRate / 2
+		}
+		f.must(f.setPool(build.SetPool{Prices: half}))
 		f.snapshotRestore(1)
 		if got := validatorEarned(f.ends(first, honest)); got != usual || usual == 0 {
 			t.Errorf("%v: a build under way paid %v, want %v", lane, got, usual)
 		}
 		second := f.awarded()
-		f.must(f.setPool(build.SetPool{Prices: pricesTimes(lane, 30, 1), Close: true}))
+		dear := pricesTimes(lane, 30, 1)
+		dear.SpotRate = 60 * half.SpotRate
+		f.must(f.setPool(build.SetPool{Prices: dear, Close: true}))
 		if got := validatorEarned(f.ends(second, honest)); got != usual/2 {
 			t.Errorf("%v: a later build paid %v, want %v", lane, got, usual/2)
 		}

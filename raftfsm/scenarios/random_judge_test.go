@@ -33,6 +33,21 @@ func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 	}
 }
 
+// The builds of a farm that switches to pay by time keep their own rules, and old results are challenged under the new ones.
+func TestJudgeAgreesWithRandomBuildsAcrossASwitch(t *testing.T) {
+	longtest.Slow(t)
+	for i := range uint64(longtest.Runs(20, 3)) {
+		c := newOdditiesUnder(t, build.RulesPaid, build.LaneSpot, 100*longtest.Seed(t)+i, i%2 == 0)
+		for turn := 0; turn < 500 && !t.Failed(); turn++ {
+			if turn == 200 {
+				c.must(c.rulesCommand(build.RulesTimed, 3))
+			}
+			c.turn()
+		}
+		c.same()
+	}
+}
+
 // oddities is a farm whose workers have little stake, and whose builds end oddly.
 type oddities struct {
 	*chaos
@@ -43,7 +58,11 @@ type oddities struct {
 }
 
 func newOddities(t *testing.T, lane build.Lane, seed uint64, kinds bool) *oddities {
-	o := farmOptions{lane: lane, workers: 14, replicas: 1, drop: 100_000 * credit, stake: escrow.Credits(30+seed%4*20) * credit, seed: seed, slots: 3, rules: func(p *build.Pool, params *build.Params) {
+	return newOdditiesUnder(t, build.NewestRules, lane, seed, kinds)
+}
+
+func newOdditiesUnder(t *testing.T, rules build.Rules, lane build.Lane, seed uint64, kinds bool) *oddities {
+	o := farmOptions{lane: lane, workers: 14, replicas: 1, drop: 100_000 * credit, stake: escrow.Credits(30+seed%4*20) * credit, seed: seed, slots: 3, under: rules, rules: func(p *build.Pool, params *build.Params) {
 		randomRules(seed)(p, params)
 		if p.Lane == build.LaneBatch {
 			if p.Batch.Metered = seed%2 == 0; p.Batch.Metered {
@@ -69,7 +88,7 @@ func newOddities(t *testing.T, lane build.Lane, seed uint64, kinds bool) *odditi
 	if lane == build.LaneHouse {
 		o.drop, o.stake = 0, 0
 	}
-	c := &chaos{farm: newFarm(t, o), lane: lane, nonces: map[ID]build.Reveal{}, codes: map[build.Code]int{}, ends: map[build.State]int{}, placed: map[build.Lane]int{}}
+	c := &chaos{farm: newFarm(t, o), lane: lane, nonces: map[ID]build.Reveal{}, codes: map[build.Code]int{}, ends: map[build.State]int{}, placed: map[build.Lane]int{}, promise: true}
 	c.record = c.certify()
 	for w := range c.workers {
 		if kinds {
@@ -159,6 +178,9 @@ func (c *oddities) turn() {
 			}
 			c.must(c.kindCommand(kind, w))
 		}
+	case 7: // stake leaves, and more of it comes back
+		amount := escrow.Credits(c.rng.IntN(20)-8) * credit / 2
+		c.send(c.command(c.workers[c.rng.IntN(3)], build.TypeStake, &build.Stake{Amount: amount}))
 	default:
 		c.tick(int64(c.rng.IntN(400)))
 	}
@@ -182,17 +204,24 @@ func (c *oddities) oddTerms() build.Terms {
 	if pool.Lane == build.LaneHouse {
 		return t
 	}
-	if pool.Lane == build.LaneSpot || pool.Lane == build.LaneLease {
+	if pool.Lane.Auctions() && !pool.PaysByTime() {
 		t.Reserve = escrow.Credits(c.rng.IntN(100)) * credit / 10
 		t.Value.Steps[0].Value = t.Reserve
 	}
 	if c.rng.IntN(2) == 0 {
 		t.ValueAtRisk = escrow.Credits(c.rng.IntN(10)) * credit
 	}
-	if pool.Lane == build.LaneRate {
+	if pool.PaysByTime() {
 		t.Size = build.Size{Millis: 1 + c.rng.Int64N(2_000), CPUMillis: 1 + c.rng.Uint32N(2_000), MemoryBytes: c.rng.Uint64N(3 << 30), Rows: c.rng.Uint32N(3)}
 		t.Reserve = pool.Rate.Most(&t)
+		if pool.Lane == build.LaneSpot { // a maximum price that shortens the runs, or one that is higher than they need
+			least := pool.Rate.Cost(pool.Rate.ValidatorRate, t.Size, t.Size.Millis)
+			t.Reserve = least + escrow.Credits(c.rng.Int64N(2*int64(t.Reserve)))
+		}
 		t.Value = auction.Constant(t.Reserve)
+		if pool.Lane == build.LaneSpot && c.rng.IntN(5) == 0 {
+			t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: 1 + c.rng.Uint64N(4_000), Value: t.Reserve / 2})
+		}
 	}
 	t.Budget = pool.LeastBudget(&c.genesis.Params, &t)
 	if c.rng.IntN(2) == 0 {

@@ -8,6 +8,87 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// settlementOracle computes from the record what each party must have got. It follows
+// the sentences of docs/spec/PROTOCOL.md section 9, and does not use the code that paid.
+func settlementOracle(s *State, b *build.Build) error {
+	got := map[string]escrow.Credits{}
+	var in, out escrow.Credits
+	esc := build.EscrowID(b.ID)
+	for _, t := range b.Transfers {
+		got[t.Purpose] += t.Amount
+		if t.To == esc {
+			in += t.Amount
+		}
+		if t.From == esc {
+			out += t.Amount
+		}
+	}
+	if in != out || in != b.Terms.Budget+b.Terms.Priority {
+		return fmt.Errorf("%v went into escrow, %v came out, want %v", in, out, b.Terms.Budget+b.Terms.Priority)
+	}
+	if _, ok := s.Ledger().Account(esc); ok {
+		return fmt.Errorf("its escrow is still open")
+	}
+	p := &s.Genesis().Params
+	slashed := map[ID]bool{} // who lost stake for its result, whole or in part
+	for i := range b.Attempts {
+		if b.Attempts[i].Slashed {
+			slashed[b.Attempts[i].Worker] = true
+		}
+	}
+	lost := map[ID]escrow.Credits{}
+	for _, t := range b.Transfers {
+		switch t.Purpose {
+		case "validator", "recheck", "panel", "auctioneer", "upload", "slash", "fine":
+			if t.From != esc {
+				slashed[t.From] = true
+				lost[t.From] += t.Amount
+			}
+		}
+	}
+	for id, amount := range lost {
+		if amount > b.Stake {
+			return fmt.Errorf("%s lost %v of a stake of %v", s.Name(id), amount, b.Stake)
+		}
+	}
+	want := map[string]escrow.Credits{}
+	seat := p.ValidatorFee
+	if b.Terms.Vary != 0 { // one more build, in another environment
+		seat *= 2
+	}
+	spotLane, toEnd := b.Terms.Budget > 0, seenToEnd(b)
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		built := a.State == build.AttemptOpened || a.State == build.AttemptCommitted
+		if !spotLane || !built || slashed[a.Worker] || toEnd && hitLimit(a) {
+			continue
+		}
+		switch {
+		case a.Round == build.RoundRecheck:
+			want["recheck"] += p.ValidatorFee
+		case a.Round == build.RoundPanel:
+			want["panel"] += seat
+		case a.Seat > 0:
+			want["validator"] += seat
+		}
+	}
+	for _, purpose := range []string{"validator", "recheck", "panel"} {
+		if got[purpose] != want[purpose] {
+			return fmt.Errorf("%s fees of %v were paid, want %v", purpose, got[purpose], want[purpose])
+		}
+	}
+	if spotLane && b.Earner != (ID{}) && got["auctioneer"] != p.AuctioneerFee {
+		return fmt.Errorf("the auctioneer got %v", got["auctioneer"])
+	}
+	if got["slash"] > b.Stake*escrow.Credits(len(slashed)) {
+		return fmt.Errorf("more was slashed than staked")
+	}
+	if b.Contest != nil {
+		return contestOracle(b, got)
+	}
+	return winnerOracle(b, got)
+}
+
 // winnerOracle checks the price: Vickrey among the opened bids of those who did
 // not default (values here are constant), the bid where results differ.
 func winnerOracle(b *build.Build, got map[string]escrow.Credits) error {

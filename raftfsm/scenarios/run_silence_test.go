@@ -190,17 +190,17 @@ func TestSilentValidatorsAreTriedAgain(t *testing.T) {
 		if !slices.Equal(b.Draws, before.Draws) || !slices.Equal(b.Names[:len(before.Names)], before.Names) {
 			t.Error("silence brought another draw")
 		}
-		fines := 2 * min(b.Stake, credit)
-		for worker, balance := range had {
-			if lost := balance - f.balance(worker); lost != fines {
-				t.Errorf("worker %d lost %v for two silences, want %v", f.workerIndex(worker)+1, lost, fines)
-			}
-		}
 		seats := b.Attempts[len(b.Attempts)-2:]
 		if seats[0].Worker != before.Names[0].Worker || seats[1].Worker != before.Names[1].Worker {
 			t.Error("the seats did not go to the first names")
 		}
 		f.agrees(id)
+		fines := 2 * min(b.Stake, 2*credit)
+		for worker, balance := range had {
+			if lost := balance + earnedAs(f.build(id), worker, "validator") - f.balance(worker); lost != fines {
+				t.Errorf("worker %d lost %v for two silences, want %v", f.workerIndex(worker)+1, lost, fines)
+			}
+		}
 	})
 }
 

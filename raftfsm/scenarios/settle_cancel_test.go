@@ -16,13 +16,14 @@ func (f *farm) startBuilder(id ID) (int, ID) {
 	return w, lease
 }
 
-// The owner or the admin stops a builder. It gets the second price, and the treasury the validators' fees.
+// The owner or the admin stops a builder. It is paid for its two seconds, and the treasury gets as much for each validator.
 func TestCancelARunningBuild(t *testing.T) {
 	for _, byAdmin := range []bool{false, true} {
 		f, before := spot(t)
 		id := f.submit(0, f.terms(build.LaneSpot))
-		f.auctioned(id, prices(8)...)
+		f.auctioned(id, bids(8)...)
 		w, lease := f.startBuilder(id)
+		f.tick(f.build(id).Builder().StartedAt + 1_980 - f.state().Now())
 		for _, other := range [][]byte{f.requesters[1], f.workers[w]} {
 			f.refused(build.CodeNotAllowed, f.command(other, build.TypeCancel, &build.Cancel{Build: id}))
 		}
@@ -31,8 +32,9 @@ func TestCancelARunningBuild(t *testing.T) {
 			by = f.admin
 		}
 		f.must(f.command(by, build.TypeCancel, &build.Cancel{Build: id}))
-		b, second := f.build(id), prices(8)[1]
-		if b.State != build.Settled || b.Verdict != build.Cancelled || b.Payment != second || f.left(0, before) != second+2*credit+credit/10 {
+		b := f.build(id)
+		const second, validators = 2 * 15_000, 2 * 2 * validatorRate
+		if b.State != build.Settled || b.Verdict != build.Cancelled || b.Payment != second || f.left(0, before) != second+validators+credit/10 {
 			t.Errorf("%s: %v, %v, the builder got %v, the requester paid %v", b.Reason, b.State, b.Verdict, b.Payment, f.left(0, before))
 		}
 		f.refused(build.CodeStale, f.commitCommand(w, id, lease, result("late", build.StatusExited)))

@@ -48,7 +48,7 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 			before[w] = f.balance(build.AccountID(k))
 		}
 		terms := f.terms(build.LaneSpot)
-		if lane == build.LaneRate {
+		if lane == build.LaneRate || rules.Has(build.RuleSpotPaysByTime) {
 			terms = f.sized(1<<rng.IntN(20), func(t *build.Terms) { t.Size.CPUMillis <<= rng.IntN(4) })
 		}
 		pool, _ := f.state().Pool(terms.Pool)
@@ -57,11 +57,19 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 		terms.Value, terms.Budget = auction.Constant(terms.Reserve), pool.LeastBudget(&f.genesis.Params, &terms)
 		terms.Budget = max(terms.Budget, escrow.Credits(rng.IntN(2))*terms.RiskBudget())
 		id := f.submit(0, terms)
+		var flat [workers]escrow.Credits // the fine for an unopened bid, which no declaration changes
 		if lane == build.LaneSpot {
 			f.duties()
-			opens := []build.Command{f.sealBid(id, 0, credit, 0), f.sealBid(id, 1, 2*credit, 0)}
+			price := 2 * credit
+			if pool.PaysByTime() {
+				price = pool.Rate.Cost(validatorRate/2, terms.Size, terms.Size.Millis)
+			}
+			opens := []build.Command{f.sealBid(id, 0, price/2, 0), f.sealBid(id, 1, price, 0)}
 			if rng.IntN(4) == 0 {
 				f.sealBid(id, 2, credit, 0) // it stalls for 40 s
+				if rules.Has(build.RuleSpotPaysByTime) {
+					flat[2] = 6 * credit
+				}
 			}
 			f.openBids(id, opens...)
 			if f.build(id).State == build.Revealing {
@@ -83,7 +91,7 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 		}
 		for w, k := range f.workers {
 			slashed := func(a build.Attempt) bool { return a.Slashed && a.Worker == build.AccountID(k) }
-			lost := before[w] - f.balance(build.AccountID(k))
+			lost := before[w] - flat[w] - f.balance(build.AccountID(k))
 			if !slices.ContainsFunc(b.Attempts, slashed) {
 				worst = max(worst, (lost+max(1, bill)-1)/max(1, bill))
 			}
@@ -152,15 +160,16 @@ func TestRequesterPaysForItsValueAtRisk(t *testing.T) {
 		f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 13, replicas: 1, drop: 100_000 * credit, stake: 10_000 * credit})
 		terms := f.terms(build.LaneSpot)
 		terms.ValueAtRisk = 4_000 * credit
-		plain, _ := auction.Deterrent(12, 3, 2, 5, prices(2)[1], 0, 1_000_000)
+		const pay = 500_000 // 0.4 + 2/12 · (1 − 0.4)
+		plain, _ := auction.Deterrent(12, 3, 2, 5, pay, 0, 1_000_000)
 		fine, bill := plain+8*terms.Budget, terms.Budget
 		if covered {
 			terms.Budget = terms.RiskBudget()
-			fine, _ = auction.Deterrent(12, 3, 2, 5, prices(2)[1], terms.ValueAtRisk, 1_000_000)
+			fine, _ = auction.Deterrent(12, 3, 2, 5, pay, terms.ValueAtRisk, 1_000_000)
 			bill = (fine - plain) / 8
 		}
 		id := f.submit(0, terms)
-		f.auctioned(id, prices(13)...)
+		f.auctioned(id, 3e5, 4e5)
 		b := f.runTimed(id, 50, func(a *build.Attempt) timedRun {
 			if a.Round == build.RoundFirst && a.Seat == 0 {
 				return timedRun{content: "forged"}
@@ -187,18 +196,19 @@ func TestRefusalNamesTheValueAtRisk(t *testing.T) {
 
 // With --worth-per-minute a builder with default settings paid 8.41, and the requester gained 6.31 with a verified
 // build. The value is 10 until 5 s, 6 until 20 s and then 0, and the terms declare 6 s.
+// TestScoreAuctionPaysSpeedFlat has the amounts of a pool that pays by time.
 func TestOnlyAPromiseIsPaidByItsFinish(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules        build.Rules
 		finish, took int64 // of worker 0, which asks 3. Worker 1 asks 4, with an estimate of 10 s
 		want         escrow.Credits
 	}{
-		"an estimate, early":     {build.NewestRules, 1_000, 1_000, 4 * credit},
-		"an estimate, very late": {build.NewestRules, 1_000, 30_000, 4 * credit},
-		"a late estimate":        {build.NewestRules, 90_000, 1_000, 4 * credit},
-		"a promise, kept":        {build.NewestRules, -2_000, 1_000, 8 * credit},
-		"a promise, late":        {build.NewestRules, -2_000, 6_000, 4 * credit},
-		"a promise, very late":   {build.NewestRules, -2_000, 30_000, 0},
+		"an estimate, early":     {build.RulesPaid, 1_000, 1_000, 4 * credit},
+		"an estimate, very late": {build.RulesPaid, 1_000, 30_000, 4 * credit},
+		"a late estimate":        {build.RulesPaid, 90_000, 1_000, 4 * credit},
+		"a promise, kept":        {build.RulesPaid, -2_000, 1_000, 8 * credit},
+		"a promise, late":        {build.RulesPaid, -2_000, 6_000, 4 * credit},
+		"a promise, very late":   {build.RulesPaid, -2_000, 30_000, 0},
 		"rules 9, very late":     {build.RulesAssured, 2_000, 30_000, -2 * credit},
 	} {
 		f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 1, drop: 1_000 * credit, stake: 100 * credit, under: c.rules})

@@ -10,6 +10,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// rareSpotPay is the builder's pay for the spot build of awardedUnder, if one build in 1,000 is sampled: a rate of
+// 5,000 + 0.002/7 · 15,000, rounded up.
+const rareSpotPay = 5_005 * 50
+
 // awardedUnder founds a farm and has one build awarded. had is what the requester had before.
 func awardedUnder(t *testing.T, rules build.Rules, lane build.Lane, samplePPM uint32) (f *farm, id ID, had escrow.Credits) {
 	f = newFarm(t, farmOptions{lane: lane, workers: 8, replicas: 2, drop: 1_000_000 * credit, stake: 100_000 * credit, seed: 7, under: rules})
@@ -83,14 +87,16 @@ func TestLotteryPaysOnlyForHonestWork(t *testing.T) {
 }
 
 // Under rules 6 a builder claimed a timeout, and was paid for it whenever nobody was drawn. Now the
-// requester gets its result. The builder may be honest, so it loses nothing, however low the price.
+// requester gets its result. The builder may be honest, so it loses nothing, however low the price. Only a pool
+// that pays by time takes the pay of one run.
 func TestUnsampledLimitIsValidated(t *testing.T) {
 	for _, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLottery} {
 		for rules, want := range map[build.Rules]build.State{build.RulesSecured: build.Unsampled, build.NewestRules: build.Judged} {
 			t.Run(fmt.Sprint(lane, rules), func(t *testing.T) {
 				f, id, _ := awardedUnder(t, rules, lane, 1_000)
 				gains := f.builderEnds(id, "", build.StatusTimeout)
-				if got := f.build(id).Verdict; got != want || want == build.Judged && gains != 0 {
+				fine := map[build.Lane]escrow.Credits{build.LaneSpot: credit}[lane]
+				if got := f.build(id).Verdict; got != want || want == build.Judged && gains != -fine {
 					t.Errorf("the verdict is %v, want %v; the builder gains %v", got, want, gains)
 				}
 			})

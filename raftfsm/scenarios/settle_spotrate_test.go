@@ -72,7 +72,7 @@ func spotAlone(t *testing.T, rules build.Rules) *farm {
 }
 
 // A validator got 1 credit for ten minutes, which cost it 9.
-func TestSpotPoolPaysValidatorsForTheirTime(t *testing.T) {
+func TestFlatSpotPoolSupplementsValidatorsForTheirTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules          build.Rules
 		declared, took int64
@@ -80,14 +80,14 @@ func TestSpotPoolPaysValidatorsForTheirTime(t *testing.T) {
 		budget, want   escrow.Credits
 	}{
 		"under rules 13":             {build.RulesSized, 100, 100, 1000, 0, credit},
-		"the fee is the least pay":   {build.NewestRules, 10, 10, 1000, 0, credit},
-		"the rate":                   {build.NewestRules, 100, 100, 1000, 0, 2 * credit},
-		"half a core counts as one":  {build.NewestRules, 100, 100, 500, 0, 2 * credit},
-		"four cores":                 {build.NewestRules, 30, 30, 4000, 0, 2_400_000},
-		"faster than declared":       {build.NewestRules, 400, 60, 1000, 0, 1_200_000},
-		"four times the declared":    {build.NewestRules, 20, 100, 1000, 0, 1_600_000},
-		"nothing declared":           {build.NewestRules, 0, 260, 0, 0, 4_800_000},
-		"a budget that is too small": {build.NewestRules, 40, 40, 16_000, 21_100_000, 9_900_000},
+		"the fee is the least pay":   {build.RulesPaid, 10, 10, 1000, 0, credit},
+		"the rate":                   {build.RulesPaid, 100, 100, 1000, 0, 2 * credit},
+		"half a core counts as one":  {build.RulesPaid, 100, 100, 500, 0, 2 * credit},
+		"four cores":                 {build.RulesPaid, 30, 30, 4000, 0, 2_400_000},
+		"faster than declared":       {build.RulesPaid, 400, 60, 1000, 0, 1_200_000},
+		"four times the declared":    {build.RulesPaid, 20, 100, 1000, 0, 1_600_000},
+		"nothing declared":           {build.RulesPaid, 0, 260, 0, 0, 4_800_000},
+		"a budget that is too small": {build.RulesPaid, 40, 40, 16_000, 21_100_000, 9_900_000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := spotAlone(t, c.rules)
@@ -106,7 +106,7 @@ func TestSpotPoolPaysValidatorsForTheirTime(t *testing.T) {
 
 func TestTwoColludersGainNothingByStretchingTheirTimes(t *testing.T) {
 	for _, honestSeat := range []uint32{0, 2} {
-		f := spotAlone(t, build.NewestRules)
+		f := spotAlone(t, build.RulesPaid)
 		id := f.submit(0, f.timedTerms(100, 1000))
 		f.auctioned(id, prices(8)...)
 		b := f.runsFor(id, 200, func(a *build.Attempt) (string, int64) {
@@ -122,7 +122,7 @@ func TestTwoColludersGainNothingByStretchingTheirTimes(t *testing.T) {
 }
 
 func TestADisputeIsPaidAfterTheOrderedRuns(t *testing.T) {
-	f := spotAlone(t, build.NewestRules)
+	f := spotAlone(t, build.RulesPaid)
 	terms := f.timedTerms(10, 16_000)
 	terms.TimeoutMillis = 40_000
 	id := f.submit(0, terms)
@@ -145,7 +145,7 @@ func TestRunningBuildsKeepTheirPayAtASwitchOrANewRate(t *testing.T) {
 	f.refused(build.CodeMalformed, f.setPool(build.SetPool{Prices: dearer}))
 	var ids []ID
 	for _, change := range []func(){
-		func() { f.must(f.rulesCommand(build.NewestRules, 3)) },
+		func() { f.must(f.rulesCommand(build.RulesPaid, 3)) },
 		func() { f.must(f.setPool(build.SetPool{Prices: dearer})) },
 		func() { f.must(f.setPool(build.SetPool{Prices: pricesTimes(build.LaneSpot, 1, 2)})) }, // a change of fees keeps the rate
 		func() {},
@@ -186,7 +186,7 @@ func TestAWorkerThatAsksMoreIsNotDrawn(t *testing.T) {
 
 	f := spotAlone(t, build.NewestRules)
 	field := func() int {
-		id := f.submit(0, f.terms(build.LaneSpot))
+		id := f.submit(0, f.sized(1_000))
 		f.duties()
 		n := len(f.build(id).Eligible)
 		f.must(f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: id}))

@@ -40,15 +40,14 @@ func TestARepeatedRequestJoinsTheBuild(t *testing.T) {
 
 func TestARequestJoinsOnlyWhatTheCacheWouldShare(t *testing.T) {
 	for name, change := range map[string]func(*build.Terms){
-		"without the cache":   func(t *build.Terms) { t.Cached = false },
-		"another action":      func(t *build.Terms) { t.ActionDigest[0]++ },
-		"more validators":     func(t *build.Terms) { t.Validators, t.Budget = 3, 30*credit },
-		"a value at risk":     func(t *build.Terms) { t.ValueAtRisk = credit },
-		"a variation":         func(t *build.Terms) { t.Vary, t.Budget = build.VaryHostname, 30*credit },
-		"another log key":     func(t *build.Terms) { t.LogKey[0]++ },
-		"an expected digest":  func(t *build.Terms) { t.Expect = []build.Expected{{Path: "app"}} },
-		"a higher priority":   func(t *build.Terms) { t.Priority = credit },
-		"a higher max. price": func(t *build.Terms) { t.Reserve, t.Value, t.Budget = 11*credit, auction.Constant(11*credit), 30*credit },
+		"without the cache":  func(t *build.Terms) { t.Cached = false },
+		"another action":     func(t *build.Terms) { t.ActionDigest[0]++ },
+		"more validators":    func(t *build.Terms) { t.Validators, t.Budget = 3, 30*credit },
+		"a value at risk":    func(t *build.Terms) { t.ValueAtRisk = credit },
+		"a variation":        func(t *build.Terms) { t.Vary, t.Budget = build.VaryHostname, 30*credit },
+		"another log key":    func(t *build.Terms) { t.LogKey[0]++ },
+		"an expected digest": func(t *build.Terms) { t.Expect = []build.Expected{{Path: "app"}} },
+		"a higher priority":  func(t *build.Terms) { t.Priority = credit },
 	} {
 		f := spotAlone(t, build.NewestRules)
 		terms := f.cachedTerms()
@@ -70,6 +69,15 @@ func TestARequestJoinsOnlyWhatTheCacheWouldShare(t *testing.T) {
 	}
 	if terms := f.cachedTerms(); f.submit(0, terms) == f.submit(1, terms) {
 		t.Error("a request joins the build of another account")
+	}
+	for rules, joins := range map[build.Rules]bool{build.RulesPaid: false, build.NewestRules: true} { // pay by time ignores the offer
+		f := spotAlone(t, rules)
+		terms := f.cachedTerms()
+		id := f.submit(0, terms)
+		terms.Reserve, terms.Value, terms.Budget = 11*credit, auction.Constant(11*credit), 30*credit
+		if got := f.submit(0, terms) == id; got != joins {
+			t.Errorf("rules %d: a request with a higher maximum price joins: %t", rules, got)
+		}
 	}
 	old := spotAlone(t, build.RulesSized)
 	terms := old.cachedTerms()

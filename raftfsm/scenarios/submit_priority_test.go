@@ -99,7 +99,7 @@ func TestPriorityIsPaidIfAwarded(t *testing.T) {
 		f.must(f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: ids[1]}))
 		want := escrow.Credits(0)
 		if awarded {
-			f.auctioned(ids[0], prices(8)...)
+			f.auctioned(ids[0], bids(8)...)
 			f.work(ids[:1])
 			want = 2 * credit
 		} else {
@@ -112,7 +112,7 @@ func TestPriorityIsPaidIfAwarded(t *testing.T) {
 			t.Errorf("awarded %v: the treasury got %v, want %v", awarded, got, want)
 		}
 		if awarded {
-			want += prices(8)[1] + 2*credit + credit/10
+			want += secondPay + 2*credit + credit/10
 		}
 		if got := before - f.balance(build.AccountID(f.requesters[0])); got != want {
 			t.Errorf("awarded %v: the requester paid %v, want %v", awarded, got, want)

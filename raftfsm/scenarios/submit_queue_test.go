@@ -3,6 +3,7 @@ package scenarios
 import (
 	"testing"
 
+	. "gavel/raftfsm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 )
@@ -12,15 +13,20 @@ import (
 func TestFreeBuildsDoNotBlockTheQueue(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 1, drop: 10_000 * credit, stake: 1_000 * credit, seed: 1})
 	before := f.balance(build.AccountID(f.requesters[1]))
+	var free []ID
 	for range 48 {
 		terms := f.terms(build.LaneSpot)
-		terms.Reserve, terms.Value = 0, auction.Constant(0)
-		f.submit(1, terms)
+		terms.Value = auction.Constant(0)
+		free = append(free, f.submit(1, terms))
 	}
 	id, turn := f.submit(0, f.terms(build.LaneSpot)), false
 	for range 150 {
 		f.duties()
 		turn = turn || f.build(id).State == build.Bidding
+		f.othersPass(id)
+		for _, id := range free {
+			f.othersPass(id)
+		}
 		f.tick(100)
 	}
 	if paid := f.left(1, before); !turn || paid != 48*credit/10 {

@@ -46,7 +46,7 @@ func (f *farm) playKinds(output func(w int) string, afterAward ...build.Command)
 		gains[w] = -f.balance(build.AccountID(f.workers[w]))
 	}
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(2)...)
+	f.auctioned(id, bids(2)...)
 	for _, m := range afterAward {
 		f.must(m)
 	}
@@ -79,7 +79,7 @@ func TestMinorityKindLosesNothing(t *testing.T) {
 			lost = lost || slices.Min(gains) < 0
 			if strings.Contains(b.Reason, "kind amd") {
 				confirmed = true
-				if b.Verdict != build.EnvironmentDependent || b.Payment != prices(1)[0] || !b.Has(b.Builder()) && !rules.Has(build.RuleNeverContradicted) {
+				if b.Verdict != build.EnvironmentDependent || b.Payment != bids(1)[0] || !b.Has(b.Builder()) && !rules.Has(build.RuleNeverContradicted) {
 					t.Errorf("the build is %v and paid %v: want the builder's bid, and before rules 9 its result", b.Verdict, b.Payment)
 				}
 			}

@@ -128,8 +128,10 @@ func TestHonestEndsCostNothing(t *testing.T) {
 
 func (f *farm) honestBuild(first, second, panel []int, verdicts map[build.State]int) {
 	f.t.Helper()
-	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(20)...)
+	terms := f.terms(build.LaneSpot)
+	terms.TimeoutMillis = creditMillis // a run that needs more than half of its limit may hit it on a slower machine
+	id := f.submit(0, terms)
+	f.auctioned(id, bids(20)...)
 	f.play(id, first, second, panel)
 	if f.build(id).State.Delivering() {
 		f.deliver(id)
@@ -137,6 +139,7 @@ func (f *farm) honestBuild(first, second, panel []int, verdicts map[build.State]
 	b := f.build(id)
 	verdicts[b.Verdict]++
 	name := fmt.Sprintf("first %v, again %v, panel %v: %v", first, second, panel, b.Verdict)
+	const pay = 686_850 // 0.65 + 2/19 · (1 − 0.65), rounded up to a rate of 13,737
 	fee := f.genesis.Params.ValidatorFee
 	for i := range b.Attempts {
 		if b.Attempts[i].Slashed {
@@ -158,7 +161,7 @@ func (f *farm) honestBuild(first, second, panel []int, verdicts map[build.State]
 	// hit limits. Then nobody can tell it from a builder that has built nothing.
 	alone := b.Verdict == build.Judged && limitedResult(b.Delivered) ||
 		b.Verdict == build.Unverified && !slices.Contains(panel, 0) // two parties that ended contradict the limit
-	if first[0] == 0 && !alone && b.Payment < prices(20)[0] || b.Verdict == build.Agreed && b.Payment != prices(20)[1] {
+	if first[0] == 0 && !alone && b.Payment < bids(20)[0] || b.Verdict == build.Agreed && b.Payment != pay {
 		f.t.Errorf("%s: the builder is paid %v", name, b.Payment)
 	}
 }

@@ -229,8 +229,8 @@ func TestDisplacedBuilderIsPaid(t *testing.T) {
 	for rules, delivered := range map[build.Rules]string{build.RulesGuarded: "a", build.NewestRules: "e"} {
 		f, _ := spotUnder(t, rules)
 		id := f.submit(0, f.terms(build.LaneSpot))
-		f.auctioned(id, prices(8)...)
-		if b := f.finished(id, script("abc", "add", "eeeee")); b.Delivered != result2(delivered) || b.Payment != prices(8)[0] {
+		f.auctioned(id, bids(8)...)
+		if b := f.finished(id, script("abc", "add", "eeeee")); b.Delivered != result2(delivered) || b.Payment != bids(8)[0] {
 			t.Errorf("rules %d: %v, paid %v: %s", rules, b.Verdict, b.Payment, b.Reason)
 		}
 	}

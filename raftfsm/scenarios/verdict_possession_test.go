@@ -37,7 +37,7 @@ func (f *farm) storedWithSomeLacking(b *build.Build) build.Command {
 }
 
 func TestWhoLackedTheBytesIsFinedAndConfirmsNothing(t *testing.T) {
-	const fee, fine, price = credit, 4 * credit, credit + 2*credit/10
+	const fee, fine, price = credit, 4 * credit, secondPay
 	for name, c := range map[string]struct {
 		lacking []uint32
 		net     [3]escrow.Credits // of builder and validators, without the upload's fee
@@ -52,7 +52,7 @@ func TestWhoLackedTheBytesIsFinedAndConfirmsNothing(t *testing.T) {
 			f, before := spot(t)
 			log := f.certify()
 			id := f.submit(0, f.terms(build.LaneSpot))
-			f.auctioned(id, prices(8)...)
+			f.auctioned(id, bids(8)...)
 			f.run(id, honest)
 			if slices.Contains(c.lacking, 0) { // it has nothing to upload
 				f.tick(f.genesis.Params.LeaseMillis + 1)

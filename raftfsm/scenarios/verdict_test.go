@@ -93,6 +93,26 @@ func spotUnder(t *testing.T, r build.Rules) (*farm, escrow.Credits) {
 	return f, f.balance(build.AccountID(f.requesters[0]))
 }
 
+// bids are 0.6, 0.65, 0.7 and so on. For a plain build the first eight are below the validators' pay of one credit.
+func bids(n int) (out []escrow.Credits) {
+	for i := range n {
+		out = append(out, 600_000+escrow.Credits(i)*50_000)
+	}
+	return out
+}
+
+// secondPay is what the winner among eight bids earns if it is paid by time: 0.65 + 2/7 · (1 − 0.65).
+const secondPay escrow.Credits = 750_000
+
+// secondPayUnder is what the winner among eight bids earns under these rules.
+func secondPayUnder(rules build.Rules) escrow.Credits {
+	if rules.Has(build.RuleSpotPaysByTime) {
+		return secondPay
+	}
+	return bids(2)[1]
+}
+
+// prices are 1.1, 1.2 and so on. A pool that pays by time pays a plain build one credit at these bids.
 func prices(n int) []escrow.Credits {
 	var out []escrow.Credits
 	for i := range n {
@@ -107,7 +127,7 @@ func honest(int, *build.Attempt) (string, build.Status) { return "right", build.
 func TestAgreed(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	b := f.build(id)
 	if b.State != build.Awarded || b.Stake != 22*credit {
 		t.Fatalf("state %v, stake %v", b.State, b.Stake)
@@ -118,7 +138,7 @@ func TestAgreed(t *testing.T) {
 	if b.State != build.Settled || b.Verdict != build.Agreed {
 		t.Fatalf("state %v, verdict %v: %s", b.State, b.Verdict, b.Reason)
 	}
-	second := prices(8)[1]
+	second := secondPay
 	if b.Payment != second {
 		t.Errorf("paid %v, want the second price %v", b.Payment, second)
 	}
@@ -141,7 +161,7 @@ func TestForgerJudged(t *testing.T) {
 func forgerJudged(t *testing.T, rules build.Rules, repeats bool) {
 	f, before := spotUnder(t, rules)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	treasury := f.balance(f.state().Treasury())
 	forger := build.AccountID(f.workers[0])
 	had := f.balance(forger)
@@ -156,7 +176,7 @@ func forgerJudged(t *testing.T, rules build.Rules, repeats bool) {
 	if b.Verdict != build.Judged || !b.Builder().Slashed {
 		t.Fatalf("verdict %v, slashed %v: %s", b.Verdict, b.Builder().Slashed, b.Reason)
 	}
-	price, ordinary := prices(8)[1], escrow.Credits(0)
+	price, ordinary := secondPayUnder(rules), escrow.Credits(0)
 	fees := 9*credit + credit/10 + credit // (4k+1)f + a + u
 	if rules.Has(build.RuleRequesterAlwaysPays) {
 		ordinary = price + 2*credit + credit/10
@@ -178,7 +198,7 @@ func forgerJudged(t *testing.T, rules build.Rules, repeats bool) {
 func TestTimeEmbedding(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	n := 0
 	f.run(id, func(int, *build.Attempt) (string, build.Status) {
 		n++
@@ -197,7 +217,7 @@ func TestTimeEmbedding(t *testing.T) {
 			t.Errorf("attempt %d is slashed", i)
 		}
 	}
-	if got, want := f.left(0, before), prices(8)[0]+5*credit+credit/10; got != want {
+	if got, want := f.left(0, before), bids(8)[0]+5*credit+credit/10; got != want {
 		t.Errorf("%v left escrow, want b + (2k+1)f + a = %v", got, want)
 	}
 	f.same()
@@ -207,7 +227,7 @@ func TestTimeEmbedding(t *testing.T) {
 func TestEnvironmentDependent(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	panel := 0
 	f.run(id, func(w int, a *build.Attempt) (string, build.Status) {
 		if a.Round == build.RoundPanel {
@@ -221,23 +241,23 @@ func TestEnvironmentDependent(t *testing.T) {
 	if b.Verdict != build.EnvironmentDependent {
 		t.Fatalf("verdict %v: %s", b.Verdict, b.Reason)
 	}
-	if got, want := f.left(0, before), prices(8)[0]+10*credit+credit/10; got != want {
+	if got, want := f.left(0, before), bids(8)[0]+10*credit+credit/10; got != want {
 		t.Errorf("%v left escrow, want b + (4k+2)f + a = %v", got, want)
 	}
 	f.same()
 }
 
-// The winner dies before its commitment, and the build costs its requester no more. The winner pays a fee. Under
+// The winner dies before its commitment, and the build costs its requester no more. The winner pays for two runs. Under
 // rules 9 its successor costs P′, and it pays P′ − P to the requester.
 func TestWinnerDies(t *testing.T) {
-	winnerDies(t, build.NewestRules, credit)
-	winnerDies(t, build.RulesAssured, prices(8)[2]-prices(8)[1])
+	winnerDies(t, build.NewestRules, 2*credit)
+	winnerDies(t, build.RulesAssured, bids(8)[2]-bids(8)[1])
 }
 
 func winnerDies(t *testing.T, rules build.Rules, fine escrow.Credits) {
 	f, before := spotUnder(t, rules)
 	id := f.submit(0, f.terms(build.LaneSpot))
-	f.auctioned(id, prices(8)...)
+	f.auctioned(id, bids(8)...)
 	dead := build.AccountID(f.workers[0])
 	had := f.balance(dead)
 	f.tick(5000)
@@ -250,13 +270,13 @@ func winnerDies(t *testing.T, rules build.Rules, fine escrow.Credits) {
 	if got := had - f.balance(dead); got != fine {
 		t.Errorf("the defaulter lost %v, want %v", got, fine)
 	}
-	if got, want := f.left(0, before), prices(8)[1]+2*credit+credit/10; got != want {
+	if got, want := f.left(0, before), secondPayUnder(rules)+2*credit+credit/10; got != want {
 		t.Errorf("the requester is %v poorer, want %v", got, want)
 	}
 	f.same()
 }
 
-// Nobody bids: the auctioneer has its fee, so that such builds cannot keep the queue busy for nothing.
+// Every worker passes: the auctioneer has its fee, so that such builds cannot keep the queue busy for nothing.
 func TestNobodyBids(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
@@ -264,7 +284,8 @@ func TestNobodyBids(t *testing.T) {
 		if auctions > 4 {
 			t.Fatalf("after %d auctions without a bid the build is %v", auctions-1, f.build(id).State)
 		}
-		f.auctioned(id)
+		f.duties()
+		f.othersPass(id)
 		f.tick(1000)
 	}
 	b := f.build(id)
@@ -283,12 +304,12 @@ func TestUnsampled(t *testing.T) {
 		terms := f.terms(build.LaneSpot)
 		terms.SamplePPM = 500_000
 		id := f.submit(0, terms)
-		f.auctioned(id, prices(8)...)
+		f.auctioned(id, bids(8)...)
 		f.run(id, honest)
 		f.deliver(id)
 		b := f.build(id)
 		seen[b.Verdict]++
-		want := prices(8)[1] + credit/10
+		want := 700_000 + credit/10 // 0.65 + 1/7 · (1 − 0.65)
 		if b.Verdict == build.Agreed {
 			want += 2 * credit
 		}
@@ -328,7 +349,7 @@ func TestHouse(t *testing.T) {
 }
 
 // A silent seat is replaced by the next name of the same permutation, without a
-// new draw, and pays min(S, f).
+// new draw, and pays for two runs.
 func TestSilentSeat(t *testing.T) {
 	f, _ := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))
@@ -356,11 +377,11 @@ func TestSilentSeat(t *testing.T) {
 	if got := b.Attempts[3]; got.Worker != names[2].Worker || got.Seat != 1 {
 		t.Errorf("the seat went to worker %d, want the third name", f.workerIndex(got.Worker)+1)
 	}
-	if lost := had - f.balance(silent); lost != credit {
-		t.Errorf("the silent seat lost %v, want min(S, f) = 1", lost)
-	}
 	f.run(id, honest)
 	f.deliver(id)
+	if lost := had - f.balance(silent); lost != 2*credit {
+		t.Errorf("the silent seat lost %v, want 2", lost)
+	}
 	if v := f.build(id).Verdict; v != build.Agreed {
 		t.Errorf("verdict %v", v)
 	}

@@ -155,8 +155,13 @@ func TestLeavingSteersNoDrawAndEscapesNoFine(t *testing.T) {
 		for _, a := range f.build(id).Attempts {
 			seated = append(seated, a.Worker)
 		}
+		for _, a := range f.build(id).Attempts { // the fine is taken at the settlement, from stake that stays held
+			if a.State == build.AttemptSilent {
+				fined += f.account(f.workers[f.workerIndex(a.Worker)]).Held
+			}
+		}
 		f.same()
-		return seated, f.balance(f.state().Treasury())
+		return seated, fined
 	}
 	seated, fined := play(func(*farm, int) {})
 	if len(seated) != 5 || fined == 0 {
