@@ -15,7 +15,7 @@ type way struct {
 	// This way is also compared with the way against. If it is early, gavel confirm counts in that.
 	against     string
 	againstAims map[string]float64 // by build
-	billed      bool               // its pool pays by time, and its bills are compared with its core-seconds
+	billed      bool               // its bills are compared with its core-seconds
 }
 
 // costAims bound what a rate pool charges, as a ratio to the time that its workers have run, each at its rate. For
@@ -35,13 +35,13 @@ var (
 	oneLine = way{name: "gavel-bazel", farm: "private", builds: []string{"many"}}
 	ways    = []way{
 		oneLine,
-		// Each action of a chain has an auction. The workers of gavel up ask 1.1 to 1.8 credits, so the dearest passes.
-		{name: "auction", farm: "priced", flags: []string{"--max-price", "1.75"}, builds: []string{"chain"}, against: "proxy", againstAims: pricedAims},
+		// Each action of a chain has an auction. An order that names no pool would go to the pool rate.
+		{name: "auction", farm: "priced", flags: []string{"--pool", "default"}, builds: []string{"chain"}, against: "proxy", againstAims: pricedAims},
 		{name: "proxy-early", trips: 7, farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
 		{name: "token-early", trips: 7, farm: "direct", token: true, early: true, builds: usualBuilds, aims: provisionalAims, against: "token", againstAims: confirmedAims},
 		{name: "proxy", trips: 10, farm: "private", aims: waitingAims},
 		{name: "token", trips: 10, farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
-		{name: "priced", farm: "priced", flags: []string{"--max-price", "2"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
+		{name: "priced", farm: "priced", flags: []string{"--pool", "default"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
 		{name: "rate", trips: 12, farm: "priced", builds: []string{"c", "many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
 		{name: "rate-sampled", farm: "priced", sampled: true, flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
 	}

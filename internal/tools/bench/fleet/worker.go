@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -28,7 +29,7 @@ type worker struct {
 	answers *bidbatch.Sender
 	self    build.Worker
 	key     *keys.Signer
-	price   escrow.Credits // for a core-second; a bid is a hundred times as much
+	price   escrow.Credits // for a core-second
 	begun   sync.Map       // the duties that are done or under way
 	made    sync.Map       // the result of each assignment, and the bid of each auction
 }
@@ -92,8 +93,12 @@ func unlessRefused(err error) error {
 	return err
 }
 
+// flatWork is the work that a worker bids for in a pool that does not pay by time: 100 core-seconds, in millionths.
+const flatWork = 100_000_000
+
 func (w *worker) bid(ctx context.Context, o *gavelv1.Auction) error {
-	r := &build.Reveal{Build: build.ID(o.Build), Auction: build.ID(o.Auction), Price: 100 * w.price, FinishMillis: 1000, Nonce: w.self.ID}
+	work := cmp.Or(o.Work, flatWork)
+	r := &build.Reveal{Build: build.ID(o.Build), Auction: build.ID(o.Auction), Price: build.PriceOfWork(w.price, work), FinishMillis: 1000, Nonce: w.self.ID}
 	w.made.Store(string(o.Auction), r)
 	sealed := build.BidCommitment(w.Cluster(), r.Auction, w.self.ID, r.Price, r.FinishMillis, r.Result, r.Nonce)
 	return w.answer(ctx, build.TypeBid, &build.PlaceBid{Build: r.Build, Auction: r.Auction, Commitment: sealed})
