@@ -39,8 +39,8 @@ add_coordinator() {
 
 add_worker() {
 	machine "w$1"
-	on "w$1" $(admin cluster invite --worker --operator "operator-$1" --stake 500 2>/dev/null) --dir worker --name "w$1" --price "1.$1" &>"$WORK/logs/join"
-	start "w$1" gavel worker --config worker/worker.json
+	on "w$1" $(admin cluster invite --worker --operator "operator-$1" --stake 500 2>/dev/null) --dir worker --name "w$1" &>"$WORK/logs/join"
+	start "w$1" gavel worker --config worker/worker.json --rate "0.01$1"
 }
 
 present() { admin worker list --json | jq -e "[.. | .state? | select(. == \"idle\")] | length >= $1"; }
@@ -188,7 +188,7 @@ restore() {
 	everywhere 'rm -r farm; tar -xpf backup.tar'
 	for w in "${!node[@]}"; do [[ $w != w* ]] || workers+=("$w"); done
 	stop "${workers[@]}"
-	for w in "${workers[@]}"; do start "$w" gavel worker --config worker/worker.json; done
+	for w in "${workers[@]}"; do start "$w" gavel worker --config worker/worker.json --rate "0.01${w#w}"; done
 	await "the workers are back" present 8
 	build restored
 	check restored

@@ -28,7 +28,7 @@ engine() {
 
 # run PROGRAM NODE
 run() { start "host.$2" DOCKER_HOST="unix://$WORK/host.sock" "$1" "${2%-*}" --config "farm/$2/$2.json"; }
-run_sam() { start sam.worker DOCKER_HOST="unix://$WORK/sam.sock" gavel worker --config sam/worker.json --sandbox docker --metrics-listen 127.0.0.1:9400; }
+run_sam() { start sam.worker DOCKER_HOST="unix://$WORK/sam.sock" gavel worker --config sam/worker.json --rate 0.001 --sandbox docker --metrics-listen 127.0.0.1:9400; }
 answer() { admin cluster status --json | jq -e 'all(.nodes[]; .state == "leader" or .state == "follower")'; }
 sam_is() { admin worker list 2>/dev/null | grep -E "^sam +($1) "; }
 stake() { admin worker list --json | jq -e '.. | objects | select(.name? == "sam") | .stake'; }
@@ -126,6 +126,7 @@ admin account open ci --key ci-key &>logs/setup
 admin account mint ci 5000 &>logs/setup
 admin image add tools:1 dir:tools &>logs/setup
 invitation=$(admin cluster invite --worker --operator sam 2>logs/setup | grep -o 'gavelinvite[^ ]*')
+# The seller must win each auction. His flat price does that under the old rules, and his rate under the new ones.
 on sam gavel worker join "$invitation" --name sam --dir sam --price 0.01 &>logs/setup
 token=$(job gavel keys token --name laptop --total 500 2>logs/setup | grep -om1 'gaveltoken1_[A-Za-z0-9_-]*')
 stop host
