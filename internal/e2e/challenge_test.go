@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/proof"
 	"gavel/internal/testkit/farmtest"
@@ -60,8 +61,8 @@ func TestRefutedResultIsWithdrawn(t *testing.T) {
 		t.Errorf("while all have the tool: %s", said)
 	}
 	paid := f.Balanced()
-	fees := seatFee * int64(len(upheld.Panel))
-	checkChallengeMoney(t, first, paid, upheld.Panel, -upheld.Bond-fees, upheld.Bond)
+	pay, fees := panelPay(f, upheld.Challenge)
+	checkChallengeMoney(t, first, paid, pay, -upheld.Bond-fees, upheld.Bond)
 	before := time.Now()
 	f.Repair()
 	said := f.Cli(client.ExitFailed, "challenge", old.Summary, "--reason", "tr was tampered with")
@@ -76,19 +77,32 @@ func TestRefutedResultIsWithdrawn(t *testing.T) {
 	}
 	// The requester gets back the bond, and the fees as far as the treasury can pay them from
 	// the first challenge.
-	checkChallengeMoney(t, paid, f.Balanced(), contest.Panel, 0, -seatFee*int64(seats))
+	pay, fees = panelPay(f, now.WithdrawnBy)
+	checkChallengeMoney(t, paid, f.Balanced(), pay, 0, -fees)
 	checkWithdrawn(t, f, old, now.WithdrawnBy, hello, before)
 	checkReplaced(t, f, old)
 	checkWithdrawalAudited(t, f)
 }
 
-// seatFee is what a member of a panel earns.
-const seatFee = 1_000_000
+// panelPay returns what each member of a challenge's panel earns for its time, and the sum.
+func panelPay(f *farmtest.Farm, challenge string) (pay map[string]int64, sum int64) {
+	f.T.Helper()
+	pay = map[string]int64{}
+	panel := f.Record(challenge).Attempts
+	for _, a := range panel {
+		if !slices.ContainsFunc(panel, func(other *gavelv1.Attempt) bool { return other != a && other.WorkedMillis == a.PaidMillis }) {
+			f.T.Errorf("%s is paid for a time that no other member has measured: %v", a.Worker, panel)
+		}
+		pay[a.Worker] = farmtest.RunPay(farmtest.ValidatorRate, a.PaidMillis)
+		sum += pay[a.Worker]
+	}
+	return pay, sum
+}
 
 // checkChallengeMoney compares the accounts before and after a challenge. Each member of the
-// panel has one more fee, the requester and the treasury have the given differences, and all
+// panel has earned its pay, the requester and the treasury have the given differences, and all
 // others are unchanged.
-func checkChallengeMoney(t *testing.T, before, after *account.LedgerReport, panel []client.Seat, requester, treasury int64) {
+func checkChallengeMoney(t *testing.T, before, after *account.LedgerReport, pay map[string]int64, requester, treasury int64) {
 	t.Helper()
 	for _, was := range before.Accounts {
 		want := was
@@ -97,8 +111,8 @@ func checkChallengeMoney(t *testing.T, before, after *account.LedgerReport, pane
 			want.Available += requester
 		case was.Role == "treasury":
 			want.Available += treasury
-		case slices.ContainsFunc(panel, func(s client.Seat) bool { return s.Worker == was.Name }):
-			want.Available += seatFee
+		default:
+			want.Available += pay[was.Name]
 		}
 		if is, ok := after.Find(was.Name); !ok || is != want {
 			t.Errorf("after the challenge %+v, want %+v", is, want)

@@ -77,6 +77,9 @@ func demoJSON(line []byte) error {
 				Path, Digest string
 				Size         int64
 			}
+			Bill struct {
+				Lines []struct{ Rate, Forgone_Rate, Paid_Millis int64 }
+			}
 			Exit_Code    *int
 			Attestations []string
 		}
@@ -112,12 +115,19 @@ func demoJSON(line []byte) error {
 			}
 		}
 	}
+	// Each build declares 75 s, and offers 6.0004 for its timeout of 300 s. The forger asks a tenth of its rate of 0.017.
+	const declaredMillis, maximumPrice = 75_000, 6_000_400
 	forged, bought := got.Builds[0], got.Builds[1]
-	if forged.Winner != "worker-8" || *forged.Price != 180_000 || *forged.Payment != 0 || !strings.Contains(forged.Reason, "differs at byte") {
+	if forged.Winner != "worker-8" || *forged.Price != farmtest.RunPay(1_700, declaredMillis) || *forged.Payment != 0 || !strings.Contains(forged.Reason, "differs at byte") {
 		return fmt.Errorf("the forged build: %+v", forged)
 	}
-	if bought.Winner != "worker-1" || *bought.Price != 1_100_000 || *bought.Payment != 1_200_000 || *bought.Reference != 8_800_000 {
+	if bought.Winner != "worker-1" || *bought.Price != farmtest.RunPay(10_000, declaredMillis) ||
+		*bought.Reference != maximumPrice-farmtest.RunPay(11_000, declaredMillis) || len(bought.Bill.Lines) != 3 {
 		return fmt.Errorf("the build that was bought: %+v", bought)
+	}
+	// Seven sellers are left, so the winner gives up 2/6 of a validation, which would earn 0.009 above the second price.
+	if l := bought.Bill.Lines[0]; l.Rate != 14_000 || l.Forgone_Rate != 3_000 || *bought.Payment != farmtest.RunPay(l.Rate, l.Paid_Millis) {
+		return fmt.Errorf("the builder was paid %d for %+v", *bought.Payment, l)
 	}
 	return nil
 }

@@ -30,9 +30,10 @@ func playDishonestValidators(t *testing.T) {
 			t.Parallel()
 			f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8="+kind)
 			r := f.Involving(t, "worker-8")
-			if r.Verdict != "judged" || r.Winner != "worker-1" || *r.Payment != 1_200_000 {
+			if r.Verdict != "judged" || r.Winner != "worker-1" {
 				t.Errorf("report: %+v", r)
 			}
+			f.CheckBuilderPay(r, "worker-2", 8)
 			if a := f.Account("worker-8"); a.Stake >= farmtest.StartStake {
 				t.Errorf("it keeps its stake: %+v", a)
 			}
@@ -46,9 +47,10 @@ func playCopierGainsNothing(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8=copy")
 	r := f.Involving(t, "worker-8")
-	if len(r.Outputs) != 2 || r.Winner != "worker-1" || *r.Payment != 1_200_000 {
+	if len(r.Outputs) != 2 || r.Winner != "worker-1" {
 		t.Errorf("report: %+v", r)
 	}
+	f.CheckBuilderPay(r, "worker-2", 8)
 	if a := f.Account("worker-8"); r.Verdict == "judged" && a.Stake >= farmtest.StartStake {
 		t.Errorf("it keeps its stake: %+v", a)
 	}
@@ -60,7 +62,8 @@ func playParrotConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--misbehave", "8=parrot")
 	r := f.Involving(t, "worker-8")
-	if r.Verdict != "agreed" || len(r.Attestations) != 2 || !slices.Equal(r.Fined, []client.Fine{{Worker: "worker-8", Amount: 4_000_000, LackedBytes: true}}) {
+	fine := 4 * farmtest.RunPay(farmtest.ValidatorRate, f.Line(r, "worker-8").PaidMillis)
+	if r.Verdict != "agreed" || len(r.Attestations) != 2 || !slices.Equal(r.Fined, []client.Fine{{Worker: "worker-8", Amount: fine, LackedBytes: true}}) {
 		t.Errorf("report: %+v", r)
 	}
 	for _, seat := range r.Validators {
@@ -68,7 +71,7 @@ func playParrotConfirmsNothing(t *testing.T) {
 			t.Errorf("seat: %+v", seat)
 		}
 	}
-	if a := f.Account("worker-8"); a.Available+a.Stake != farmtest.StartCredits-4_000_000 {
+	if a := f.Account("worker-8"); a.Available+a.Stake != farmtest.StartCredits-fine {
 		t.Errorf("it has not paid the fine, or has earned a fee: %+v", a)
 	}
 	to := t.TempDir()
@@ -98,15 +101,16 @@ func playWithheldOutputsComeFromAnother(t *testing.T) {
 	f.Balanced()
 }
 
-// If a winner dies at its start, the next bidder builds for its own bid. That is what the requester would have paid.
+// If a winner dies at its start, the next bidder builds, and its own bid is the second price. That is what the requester would have paid.
 func playCrashedWinnerIsSucceeded(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "1=crash")
 	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
-	if r.Verdict != "agreed" || r.Winner != "worker-2" || *r.Payment != 1_200_000 {
+	if r.Verdict != "agreed" || r.Winner != "worker-2" {
 		t.Errorf("report: %+v", r)
 	}
-	if a := f.Account("requester"); a.Available != farmtest.StartCredits-1_200_000-2_000_000-100_000 {
+	f.CheckBuilderPay(r, "worker-2", 8)
+	if a := f.Account("requester"); a.Available != farmtest.StartCredits-f.CheckBill(r) {
 		t.Errorf("the requester: %+v", a)
 	}
 	if text := f.Said.String(); strings.Count(text, "worker-1 (pid") != 1 {
@@ -146,10 +150,9 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 					t.Errorf("%s was killed: %+v", victim, r.Validators)
 				}
 			}
-			// The requester pays once. The price depends on which bids came in time, and a lost worker may pay a part.
-			const fees = 2_100_000 // of two validators and the auctioneer
-			if cost := farmtest.StartCredits - f.Account("requester").Available; cost < 3_000_000 || cost > *r.Payment+fees {
-				t.Errorf("the build cost %d micro-credits, and its price is %d", cost, *r.Payment)
+			// The requester pays once. The builder's rate depends on which bids came in time.
+			if cost := farmtest.StartCredits - f.Account("requester").Available; cost != f.CheckBill(r) || f.Line(r, r.Winner).PaidMillis < 2000 {
+				t.Errorf("the build cost %d micro-credits, and its bill is %+v", cost, r.Bill)
 			}
 			checkClusterAgrees(t, f)
 			f.Submit(farmtest.Honest).Report(client.ExitDone)
@@ -268,8 +271,9 @@ func TestManyBuildsAtOnce(t *testing.T) {
 func TestCancel(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1")
-	// No worker bids so little, so the build waits through many auctions.
-	s := f.Submit(farmtest.Honest, "--max-price", "0.5")
+	// In a lease pool each worker asks 0.6 or more for a first build, so this one waits through several auctions.
+	f.Cli(client.ExitDone, "pool", "create", "ahead", "--lane", "lease")
+	s := f.Submit(farmtest.Honest, "--pool", "ahead", "--max-price", "0.5")
 	id := s.ID()
 	for code, stderr := client.ExitUsage, ""; code != client.ExitDone; { // refused only in the moment between two auctions' ends
 		if code, _, stderr = farmtest.Call(t.Context(), "cancel", id, "--farm", f.Dir); code != client.ExitDone {
@@ -287,7 +291,7 @@ func TestCancel(t *testing.T) {
 	if r := s.Report(client.ExitUnverified); r.Verdict != "cancelled" {
 		t.Errorf("report: %+v", r)
 	}
-	if a := f.Account("requester"); a.Available < farmtest.StartCredits-100_000 {
+	if a, _ := f.Conserved().Find("requester"); a.Available < farmtest.StartCredits-farmtest.AuctioneerFee {
 		t.Errorf("the cancelled build cost %d micro-credits", farmtest.StartCredits-a.Available)
 	}
 }

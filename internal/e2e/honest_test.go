@@ -95,9 +95,10 @@ func checkAgreed(t *testing.T, r *client.Report) {
 	if r.State != "settled" || r.Verdict != "agreed" || r.ExitCode != 0 || r.Winner != "worker-1" || len(r.Panel) != 0 || len(r.Attestations) != 3 {
 		t.Fatalf("report: %+v", r)
 	}
-	// worker-1 has the lowest bid, 1.1, and is paid the bid of worker-2, 1.2.
-	if *r.Price != 1_100_000 || *r.Payment != 1_200_000 || *r.Reference != 8_800_000 || !strings.HasPrefix(*r.Auctioneer, "coordinator-") {
-		t.Errorf("money: %d, %d, %d, %s", *r.Price, *r.Payment, *r.Reference, *r.Auctioneer)
+	// A first build declares 150 s, and offers 12.0004 for its timeout of 600 s. worker-1 has the lowest bid,
+	// 0.010 × 150.02 s. The bid of worker-2, 0.011 × 150.02 s, sets the price.
+	if r.ExpectedMillis != 150_000 || *r.Price != 1_500_200 || *r.Reference != 12_000_400-1_650_220 || !strings.HasPrefix(*r.Auctioneer, "coordinator-") {
+		t.Errorf("the auction of %d ms: %d, %d, %s", r.ExpectedMillis, *r.Price, *r.Reference, *r.Auctioneer)
 	}
 	if len(r.Validators) != 2 || r.Validators[0].Operator == r.Validators[1].Operator {
 		t.Errorf("validators: %+v", r.Validators)
@@ -119,7 +120,21 @@ func checkMoney(t *testing.T, f *farmtest.Farm, r *client.Report) {
 	if ledger.Minted != 120_000_000_000 || ledger.Burned != 0 {
 		t.Errorf("minted %d, burned %d", ledger.Minted, ledger.Burned)
 	}
-	for name, want := range map[string]int64{"requester": 10_000_000_000 - 1_200_000 - 2_000_000 - 100_000, r.Winner: 5_001_200_000, *r.Auctioneer: 10_000_100_000, r.Validators[0].Worker: 5_001_000_000} {
+	for _, bid := range r.Bids {
+		if rate := f.Rate(bid.Worker); bid.Rate != rate || bid.Price != farmtest.RunPay(rate, r.ExpectedMillis) {
+			t.Errorf("a worker with the rate %d bids %+v", rate, bid)
+		}
+	}
+	f.CheckBuilderPay(r, "worker-2", 8)
+	available := map[string]int64{"requester": farmtest.StartCredits - f.CheckBill(r), *r.Auctioneer: farmtest.StartCredits + farmtest.AuctioneerFee}
+	for i, l := range r.Bill.Lines {
+		// The paid time is the median of the declared time and the two other runs' times.
+		if millis := max(r.Bill.Lines[(i+1)%3].WorkedMillis, r.Bill.Lines[(i+2)%3].WorkedMillis); l.PaidMillis != millis {
+			t.Errorf("%+v, want a paid time of %d ms", l, millis)
+		}
+		available[l.Worker] = farmtest.StartCredits - farmtest.StartStake + l.Paid
+	}
+	for name, want := range available {
 		if a, ok := ledger.Find(name); !ok || a.Available != want {
 			t.Errorf("%s has %d micro-credits available, want %d", name, a.Available, want)
 		}
@@ -202,10 +217,11 @@ func TestRefusalsCostNothing(t *testing.T) {
 		says  string
 	}{
 		"unknown image":     {[]string{"--image", image}, "gavel image add"},
-		"price":             {[]string{"--max-price", "20000"}, "does not cover"},
+		"low price":         {[]string{"--max-price", "0.02"}, "--max-price 0.02 is below 0.0204"}, // the pay for one second
+		"high budget":       {[]string{"--budget", "20000"}, "does not cover"},
 		"many validators":   {[]string{"--validators", "4"}, "too few independent validators"},
 		"few validators":    {[]string{"--validators", "1"}, "too few independent validators"},
-		"budget":            {[]string{"--budget", "1"}, "budget"},
+		"low budget":        {[]string{"--budget", "0.07"}, "a budget of 0.07 is below 0.0712"}, // three such runs, and the auction
 		"a secret":          {[]string{"--env", "API_TOKEN=x"}, "carry no secrets"},
 		"value beyond odds": {[]string{"--value-at-risk", "9999999"}, "too few independent validators"},
 	} {

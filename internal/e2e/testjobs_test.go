@@ -104,8 +104,13 @@ func TestTestJobsOnAPricedFarm(t *testing.T) {
 	for script, want := range map[string]int{"true": client.ExitDone, "exit 3": client.ExitFailed} {
 		code, text, said := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--json", "--verify", "never", dir, "--", "sh", "-c", script)
 		var r client.Report
-		if err := json.Unmarshal([]byte(text), &r); err != nil || code != want || len(r.Validators) > 0 || r.Payment == nil || *r.Payment <= 0 {
-			t.Errorf("%s: exit status %d, want %d, no validator and a paid builder: %s%s", script, code, want, text, said)
+		if err := json.Unmarshal([]byte(text), &r); err != nil || code != want || len(r.Validators) > 0 || r.Payment == nil {
+			t.Fatalf("%s: exit status %d, want %d, no validator and a paid builder: %s%s", script, code, want, text, said)
+		}
+		// Nobody else has measured the run, so it is paid for the declared minute.
+		f.CheckBuilderPay(&r, "worker-2", 6)
+		if l := f.Line(&r, r.Winner); l.PaidMillis != 60_000 || r.Bill.Total != l.Paid+farmtest.AuctioneerFee {
+			t.Errorf("%s: the bill is %+v", script, r.Bill)
 		}
 	}
 }

@@ -89,10 +89,9 @@ func TestVaryOnOtherBuilds(t *testing.T) {
 			t.Errorf("%s found %q, with %v", v.Worker, v.Finding, v.Tried)
 		}
 	}
-	// Two fees for each validator: price, 2·2·f and the auctioneer's fee.
-	ledger := f.Balanced()
-	if a, ok := ledger.Find("requester"); !ok || a.Available != farmtest.StartCredits-(*r.Payment+4_000_000+100_000) {
-		t.Errorf("a varied build of %d left the requester %+v", *r.Payment, a)
+	// Each validator is paid for two runs.
+	if a := f.Account("requester"); len(r.Varied) == 0 || a.Available != farmtest.StartCredits-f.CheckBill(r) {
+		t.Errorf("a varied build with the bill %+v left the requester %+v", r.Bill, a)
 	}
 	r = f.Submit("{ uname -n; id -u; } > out", "--vary").Report(client.ExitFailed)
 	if names := fmt.Sprint(r.DependsOn); r.Verdict != "agreed" || len(r.DependsOn) != 2 || !strings.Contains(names, "hostname") || !strings.Contains(names, "uid") {

@@ -22,7 +22,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// requestBudget limits each request. It is enough for two tries in the rate pool.
+// requestBudget limits each request. It is enough for two tries in each pool.
 const requestBudget = 40 * escrow.One
 
 // request is one line of a CI job, which several clients may run.
@@ -68,8 +68,8 @@ func TestDisturbedClientsPayOnce(t *testing.T) {
 				script: fmt.Sprintf("sleep %d; echo %s %d > out", 1+random.IntN(2), pool, i),
 				flags:  []string{"--cache", "--pool", pool, "--budget", requestBudget.String(), "--expect-time", "2s"},
 			}
-			if pool == "rate" && i%3 == 1 { // the pool stops the first try after 10 s, and both clients submit it again
-				r.script = fmt.Sprintf("sleep 11; echo %d > out", i)
+			if i%3 == 1 { // the pool stops the first try after 10 s, and both clients submit it again
+				r.script = fmt.Sprintf("sleep 11; echo %s %d > out", pool, i)
 			}
 			r.disturb(f, random, i)
 			requests = append(requests, r)

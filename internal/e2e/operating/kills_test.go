@@ -11,21 +11,11 @@ import (
 	"time"
 
 	"gavel/api/client"
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/account"
-	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/machineneeds"
-)
-
-// These are the costs of a build besides its price, in micro-credits: two validators and the
-// auctioneer, and one more fee if another worker than the winner uploads. If it costs more,
-// the build was settled twice. Workers that default or are slashed pay a part of it.
-const (
-	fees   = 2_100_000
-	oneFee = 1_000_000
 )
 
 // cellsOfPart is how many cells of a kind of sandbox are tried where not all are.
@@ -429,57 +419,5 @@ func (c *killCell) check(r *client.Report, before *account.LedgerReport, hit boo
 	if content, err := os.ReadFile(filepath.Join(to, "out/hello")); string(content) != "hello\n" {
 		c.T.Errorf("the requester got %q, %v", content, err)
 	}
-	after := c.Balanced()
-	was, _ := before.Find(newfarm.RequesterName)
-	is, _ := after.Find(newfarm.RequesterName)
-	if r.Payment == nil {
-		c.T.Fatalf("a settled build without a payment: %+v", r)
-	}
-	// A worker that dies before its commitment, or is so slow that its assignment expires,
-	// pays a fine. It refills its stake from its earnings, so only the sum of both shows what it lost.
-	worst, paid, earned := max(oneFee, *r.Payment), int64(0), c.earnings()
-	for _, name := range c.workers() {
-		had, _ := before.Find(name)
-		has, _ := after.Find(name)
-		lost, least, maximum := earned[name]+had.Stake+had.Available-has.Stake-has.Available, int64(0), worst
-		if name == c.culprit && hit && c.victim == theCommand {
-			least, maximum = 2*worst, had.Stake
-		}
-		if lost < least || lost > maximum {
-			c.T.Errorf("%s lost %d, want %d to %d: it earned %d, and went from %+v to %+v", name, lost, least, maximum, earned[name], had, has)
-		}
-		paid += lost
-	}
-	maximum := int64(fees + oneFee)
-	if verdict == "judged" { // the winner and all seats build again, and then a panel; the odd one's fine pays first
-		maximum += max(0, oneFee*int64(1+len(r.Validators)+len(r.Panel))-paid)
-		maximum += max(0, *r.Price-*r.Payment) // what a slashed winner has not earned goes to the treasury
-	}
-	beside := was.Available - is.Available - *r.Payment
-	if beside < max(fees-paid, -*r.Payment) || beside > maximum {
-		c.T.Errorf("the build cost %d micro-credits beside its price of %d, of which workers paid up to %d", beside, *r.Payment, paid)
-	}
-}
-
-// earnings returns what the build has paid to each account.
-func (c *killCell) earnings() map[string]int64 {
-	c.T.Helper()
-	farm, err := client.Connect(c.T.Context(), c.Dir)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	defer farm.Close()
-	id, err := farm.Build(c.T.Context(), c.build)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	b, err := farm.Farm().GetBuild(c.T.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	earned := map[string]int64{}
-	for _, t := range b.Transfers {
-		earned[t.To] += t.Amount
-	}
-	return earned
+	c.checkMoney(r, before, hit && c.victim == theCommand)
 }

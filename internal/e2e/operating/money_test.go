@@ -38,8 +38,8 @@ func TestStrangerIsPaidOut(t *testing.T) {
 		says(t, code, text, nil, append(args, "--farm", home)...)
 	}
 	says(t, client.ExitUsage, "gavel account deposit", nil, "account", "mint", "requester", "1", "--farm", f.Dir)
-	says(t, client.ExitDone, "gavel worker stake stranger", nil, "worker", "join", invite(f, "--worker", "--operator", "acme"), "--dir", home, "--name", "stranger", "--price", "0.5")
-	started(t, "worker", "--config", filepath.Join(home, "worker.json"))
+	says(t, client.ExitDone, "gavel worker stake stranger", nil, "worker", "join", invite(f, "--worker", "--operator", "acme"), "--dir", home, "--name", "stranger")
+	started(t, "worker", "--config", filepath.Join(home, "worker.json"), "--rate", "0.005")
 
 	says(t, client.ExitDone, "", nil, "treasurer", "run", "--once", "--folder", bank, "--farm", f.Dir) // makes the folder
 	save(t, filepath.Join(bank, "payees.csv"), "account,destination\nstranger,XX00 1234 5678\n")
@@ -62,9 +62,9 @@ func TestStrangerIsPaidOut(t *testing.T) {
 	stranger(client.ExitDone, "has a stake of 100", "worker", "stake", "stranger", "100")
 	stranger(client.ExitUsage, "no credits available", "account", "payout", "all")
 
-	f.WonBy("stranger")
-	stranger(client.ExitDone, "0.25 credits from stranger to requester", "account", "transfer", "requester", "0.25")
-	stranger(client.ExitDone, "nothing was moved now", "account", "transfer", "requester", "0.25", "--number", "1")
+	f.CheckBuilderPay(f.WonBy("stranger"), "worker-1", 6)
+	stranger(client.ExitDone, "0.0001 credits from stranger to requester", "account", "transfer", "requester", "0.0001")
+	stranger(client.ExitDone, "nothing was moved now", "account", "transfer", "requester", "0.0001", "--number", "1")
 	earned := escrow.Credits(f.Account("stranger").Available)
 	stranger(client.ExitDone, "are held", "account", "payout", earned.String())
 	var orders []string

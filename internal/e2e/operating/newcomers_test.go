@@ -89,7 +89,7 @@ func TestNewcomers(t *testing.T) {
 	run := f.Submit("sleep 1; echo hello >out", "--key", key)
 	id := run.ID()
 	f.Cli(client.ExitDone, "ci", "remove", "github")
-	run.Report(client.ExitDone)
+	cost := run.Report(client.ExitDone).Bill.Total
 	f.Cli(client.ExitDone, "download", id, "--key", key, "-o", filepath.Join(t.TempDir(), "out"))
 	hello := fmt.Sprintf("%x", sha256.Sum256([]byte("hello\n")))
 	if p := f.Inquirer(key, 0).Producer(hello); !p.Own {
@@ -99,10 +99,7 @@ func TestNewcomers(t *testing.T) {
 		t.Errorf("the payer learns that its job's file was made by %+v", p)
 	}
 	says(t, client.ExitUsage, "has ended", outside, "submit", "--key", key, "--output", "out", t.TempDir(), "--", "true")
-	farmtest.Eventually(t, func() bool {
-		spent := escrow.Credits(before - f.Account("requester").Available)
-		return spent > 0 && spent < 15*escrow.One
-	}, "the payer does not get back what its jobs have left")
+	farmtest.Eventually(t, func() bool { return cost > 0 && before-f.Account("requester").Available == cost }, "the payer does not get back what its jobs have left")
 	f.Balanced()
 	f.Audits()
 }

@@ -25,10 +25,14 @@ func TestPrivateFarmSells(t *testing.T) {
 	says(t, client.ExitDone, "", nil, "keys", "new", key)
 	f.Cli(client.ExitDone, "account", "open", "customer", "--key", key)
 	f.Cli(client.ExitDone, "account", "mint", "customer", "100")
-	// No worker promises a finish, and a first build declares no time.
+	// No worker promises a finish, so nothing is paid for speed. A first build declares a minute.
 	r := f.Submit(farmtest.Honest, "--pool", "spare", "--key", key, "--worth-per-minute", "0.5").Report(client.ExitDone)
-	if r.Finish == nil || *r.Payment != r.Finish.Worth-*r.Reference || r.Finish.Worth != int64(client.DefaultMaxPrice) {
-		t.Errorf("the builder was paid %d for the finish %+v and the reference %d", *r.Payment, r.Finish, *r.Reference)
+	if r.Finish == nil || r.Finish.Worth-*r.Reference != farmtest.RunPay(f.Rate("worker-2"), 60_000) {
+		t.Errorf("the finish is %+v, and the reference %d", r.Finish, *r.Reference)
+	}
+	f.CheckBuilderPay(r, "worker-2", 6)
+	if left := f.Account("customer").Available; left != 100_000_000-f.CheckBill(r) {
+		t.Errorf("the customer has %d left after the bill %+v", left, r.Bill)
 	}
 	if r := f.Submit(farmtest.Honest, "--pool", "timed", "--key", key).Report(client.ExitDone); r.Lane != "rate" || *r.Payment <= 0 {
 		t.Errorf("a build of the lane %s paid %d", r.Lane, *r.Payment)

@@ -78,9 +78,13 @@ func TestAProxyEndsWithItsOrder(t *testing.T) {
 	jobEnds(client.ExitUsage, "its CI job has ended")
 }
 
+// oneBuild is enough credits for one short action in the default pool, and not for a second. Its escrow is 0.6112: three
+// runs until the limit of 10 s, and the auctioneer's fee of 0.01.
+const oneBuild = "0.62"
+
 func TestAProxyEndsWhenItsTotalIsSpent(t *testing.T) {
 	f := farmtest.New(t, "--workers", "6", "--coordinators", "1")
-	r, ends := endingProxy(t, f, "--budget", "30", "--total", "30") // enough for one build
+	r, ends := endingProxy(t, f, "--budget", oneBuild, "--total", oneBuild)
 	r.script(t, "echo paid >out")
 	second, err := r.action(t.Context(), "unpaid", 0)
 	if err != nil {

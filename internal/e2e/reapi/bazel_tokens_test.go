@@ -98,12 +98,12 @@ func tokensInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	keys := f.Bidders(2)
 	w.configure(f)
 	w.write("in.txt", "not in the cache\n")
-	token := w.useToken(f, "ample", "--key", keys["team-1"], "--budget", "100", "--total", "150")
+	token := w.useToken(f, "ample", "--key", keys["team-1"], "--budget", "100", "--total", "100.5") // a build that holds 100 leaves less than oneBuild
 	w.bazel("build", "--nobuild", "//:g0", "//:g1")
 	submitFor(f, keys["team-1"], token, "sleep 3") // as another coordinator would: Bazel must wait for the credits that it holds
 	w.bazel("build", "//:g0", "//:g1")
 
-	w.useToken(f, "small", "--key", keys["team-2"], "--budget", "30", "--total", "30") // enough for one build
+	w.useToken(f, "small", "--key", keys["team-2"], "--budget", oneBuild, "--total", oneBuild)
 	w.write("in.txt", "other\n")
 	w.bazel("build", "//:g0")
 	farmtest.Eventually(t, func() bool { return listed(f, "small", "--key", keys["team-2"]).Running == 0 }, "the build settles")
