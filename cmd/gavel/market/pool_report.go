@@ -107,6 +107,10 @@ func (v *PoolView) unitOf(kind build.QuoteKind) string {
 		return "a period"
 	case build.QuotePriority:
 		return "a place in the queue"
+	case build.QuoteBestBid:
+		if v.rules.Lane == build.LaneSpot && v.rules.PaysByTime() { // the pay is for the measured time, which may be far shorter
+			return "a build of its declared time"
+		}
 	}
 	if v.rules.Lane == build.LaneBatch || v.rules.Lane == build.LaneRate {
 		return v.unit()
