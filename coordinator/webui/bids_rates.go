@@ -9,7 +9,7 @@ import (
 )
 
 // In a pool that pays by time, a bid is the price of the declared size. The chart of bids keeps these prices for its
-// bars, and shows the reader their rates. A score auction also shows the prices, because its scores follow from them.
+// bars, and shows the reader their rates. The bars of a score auction are scores, with the rates beside them.
 
 // inRates reports whether the chart shows its amounts as prices of a core-second.
 func (a auctioned) inRates() bool { return display.PaidByTime(a.Build) && !a.scored() }
@@ -59,5 +59,5 @@ func (a auctioned) timedPay() string {
 			paidMillis = attempt.PaidMillis
 		}
 	}
-	return text + fmt.Sprintf(" It was paid %s for %s.", escrow.Credits(a.Payment), millis(paidMillis))
+	return text + fmt.Sprintf(" It was paid %s for a run of %s.", escrow.Credits(a.Payment), millis(paidMillis))
 }
