@@ -37,8 +37,9 @@ func (r *askRecord) Code(c *wire.Coder) {
 // Such an offer is called an ask. A batch pool holds one auction for all builds of a round (epoch). A rate pool charges
 // by the core-second.
 type standingAsks struct {
-	action   *escrow.Credits // price per action; nil means the worker's flat price
-	second   *escrow.Credits // price per core-second; nil means the worker's price per second, or else its flat price
+	// batch is Config.BatchAsk.
+	batch func(metered bool) (escrow.Credits, bool, error)
+
 	rate     *escrow.Credits // price per core-second in a rate pool; nil means no ask
 	capacity uint64          // units per epoch; 0 means as many as the worker can finish
 	slots    int
@@ -75,21 +76,28 @@ func (b *bidder) minUnitPrice(d *gavelv1.AskDuty) (escrow.Credits, bool, error) 
 		rate, known := b.rateIn(d)
 		return rate, known, nil
 	}
-	own := b.standing.action
-	if d.Metered {
-		own = b.standing.second
+	return b.standing.batch(d.Metered)
+}
+
+// BatchAsk returns the price that a worker with this configuration asks in a batch pool: for an action, or for a
+// core-second if the pool is metered. It returns false if no price is configured. The configuration must be valid.
+func (c *Config) BatchAsk(metered bool) (escrow.Credits, bool, error) {
+	own := c.Ask
+	if metered {
+		own = c.AskPerSecond
 	}
 	if own != nil {
-		return *own, true, nil
+		return escrow.Credits(*own), true, nil
 	}
-	if b.price == nil {
+	p := c.pricer()
+	if p == nil {
 		return 0, false, nil
 	}
 	millis := int64(1000)
-	if !d.Metered { // the ask is for a whole build of unknown length
-		millis = max(millis, guessedMillis(b.price))
+	if !metered { // the ask is for a whole build of unknown length
+		millis = max(millis, guessedMillis(p))
 	}
-	price, err := b.price.Price(millis, 0)
+	price, err := p.Price(millis, 0)
 	return max(0, price), err == nil, err
 }
 

@@ -296,7 +296,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.duties = newDuties(w.log, w.nudge)
 	estimates := newEstimator(rs)
 	w.bidder = &bidder{
-		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.CoreSecondRate(), capacity: c.AskCapacity, slots: c.Slots},
+		standing: standingAsks{batch: c.BatchAsk, rate: c.CoreSecondRate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
 		answers:  bidbatch.NewSender(p.Farm, w.rules),
