@@ -122,9 +122,9 @@ func (s *sites) employ(w *worker) {
 		Pool: w.pool, Operator: w.operator, Machine: "machine-" + w.name, Stake: genuine.Amount(w.stake), Slots: s.slots,
 	}
 	if w.pool == poolMarket {
-		c.Price = new(genuine.Amount(1000))
+		c.Rate = new(genuine.Amount(10_000))
 		if !s.far { // no two workers of gavel up ask the same
-			*c.Price += genuine.Amount(slices.Index(s.farm.workers, w))
+			*c.Rate += 100 * genuine.Amount(slices.Index(s.farm.workers, w))
 		}
 	}
 	for _, n := range s.farm.nodes {

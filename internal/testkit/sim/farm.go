@@ -35,7 +35,7 @@ import (
 const (
 	poolMarket = "market"
 	poolSecond = "second" // with the workers of the market
-	poolRate   = "rate"   // likewise, and pays by time
+	poolRate   = "rate"   // likewise, with standing asks
 	poolHouse  = "house"
 )
 
@@ -123,6 +123,7 @@ func found(dir string, random *rand.Rand, coordinators, workers, house, buyers i
 			{Name: poolSecond, Lane: build.LaneSpot, Domain: build.DomainOperator, Shares: poolMarket},
 		},
 	}
+	g.Params.AuctioneerFee = escrow.One / 100 // as in a new market
 	var peers []coordinator.Peer
 	for i := range coordinators {
 		name, host := fmt.Sprintf("coordinator-%d", i+1), fmt.Sprintf("10.0.0.%d", i+1)

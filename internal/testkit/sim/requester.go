@@ -20,7 +20,6 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/escrow"
 )
 
 // requester submits one build after the other, and holds the farm to what it is told.
@@ -162,17 +161,12 @@ func (r *requester) terms(ctx context.Context, number int) (*build.Terms, error)
 		Validators: 2, SamplePPM: 1_000_000, DeadlineMillis: now + time.Hour.Milliseconds(), LogKey: build.ID(key.Public()),
 	}
 	if !r.private && r.random.IntN(3) > 0 {
-		t.Pool, t.Reserve = poolMarket, 5*escrow.One
-		spot := &build.Pool{Lane: build.LaneSpot}
-		t.Budget = spot.DefaultBudget(&r.farm.genesis.Params, t, build.Prices{}.SpotRateIn(spot, r.farm.genesis.Rules))
-		switch r.random.IntN(4) {
-		case 0:
-			t.Pool = poolSecond
-		case 1, 2:
-			t.Pool, t.Size = poolRate, build.Size{Millis: 1 + r.random.Int64N(5_000), CPUMillis: 1_000}
-			t.Reserve = ratePool.Rate.Most(t)
-			t.Budget = ratePool.LeastBudget(&r.farm.genesis.Params, t)
-		}
+		g := r.farm.genesis
+		t.Pool = []string{poolSecond, poolRate, poolRate, poolMarket}[r.random.IntN(4)]
+		pool := g.Pools[slices.IndexFunc(g.Pools, func(p build.Pool) bool { return p.Name == t.Pool })].Under(g.Rules)
+		t.Size = build.Size{Millis: 1 + r.random.Int64N(5_000), CPUMillis: 1_000}
+		t.Reserve = pool.Rate.Most(t)
+		t.Budget = pool.LeastBudget(&g.Params, t)
 		t.Value = auction.Constant(t.Reserve)
 	}
 	return t, nil

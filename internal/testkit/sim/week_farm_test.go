@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm"
@@ -40,7 +42,7 @@ const (
 	lowestRate escrow.Credits = 6_000
 	// fleetStake is enough for a burst of the largest builds.
 	fleetStake = 500_000 * escrow.One
-	// forgivenWait is how long a run of a rate pool may wait for processors before that counts against its time limit. It
+	// forgivenWait is how long a run that is paid by time may wait for processors before that counts against its time limit. It
 	// is the worker's maxLost.
 	forgivenWait = 30 * time.Second
 )
@@ -51,6 +53,7 @@ type hardware struct {
 	memoryBytes       int64
 	speed             float64 // 1 on the slowest machine
 	rate              escrow.Credits
+	stake             escrow.Credits // 0 for fleetStake
 	trouble           trouble
 }
 
@@ -101,6 +104,7 @@ type seller struct {
 	noise func() float64 // returns a factor for the work of one run
 	// Closing leave stops the worker's process after its builds. ended is closed when the process has ended.
 	leave, ended chan struct{}
+	lateBy       atomic.Int64 // the nanoseconds that each of its answers to an auction is delayed
 
 	mu      sync.Mutex     // guards what follows
 	demand  int            // see pace
@@ -125,9 +129,13 @@ func (*seller) Describe() sandbox.Description {
 // Close implements sandbox.Runner.
 func (*seller) Close() error { return nil }
 
+// workFile names an input that states a command's work, in place of its argument.
+const workFile = "work"
+
 // Run implements sandbox.Runner. The output depends only on the command.
 func (s *seller) Run(ctx context.Context, spec sandbox.Spec) (sandbox.Result, error) {
-	work, err := time.ParseDuration(spec.Argv[1])
+	stated, _ := os.ReadFile(filepath.Join(spec.InputDir, workFile)) // most commands have none
+	work, err := time.ParseDuration(cmp.Or(string(stated), spec.Argv[1]))
 	if err != nil {
 		return sandbox.Result{}, err
 	}
@@ -144,7 +152,7 @@ func (s *seller) Run(ctx context.Context, spec sandbox.Spec) (sandbox.Result, er
 // compute waits until some seconds of work are done, or until the time limit. The seller's cost is that of the
 // core-seconds that the command got: commands that share a processor do not make it cost twice.
 //
-// In a rate pool a worker reads from /proc how long a command has waited for processors, and does not count that time.
+// In a pool that pays by time, a worker reads from /proc how long a command has waited for processors, and does not count that time.
 // No process exists here, so compute takes the time off itself.
 func (s *seller) compute(ctx context.Context, work float64, limits sandbox.Limits) (sandbox.Result, error) {
 	processors := int(max(1, limits.CPUMillis/1000))
@@ -196,18 +204,23 @@ func (s *seller) addDemand(processors int) {
 	s.changed = make(chan struct{})
 }
 
-// resized states a simulated machine's processors, where the worker states those of the test's machine.
+// resized states a simulated machine's processors, where the worker states those of the test's machine. It also delays
+// the bids of a late seller.
 type resized struct {
 	genuine.Farm
-	processors int
+	seller *seller
 }
 
 // Do implements worker.Farm.
 func (r resized) Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
 	if m, ok := payload.(*build.Register); ok && m.Sandbox.Room.CPUMillis > 0 {
 		own := *m
-		own.Sandbox.Room.CPUMillis = uint32(1000 * r.processors)
+		own.Sandbox.Room.CPUMillis = uint32(1000 * r.seller.processors)
 		payload = &own
+	}
+	answers := []build.Type{build.TypeBid, build.TypePass, build.TypeReveal, build.TypeJoint}
+	if late := time.Duration(r.seller.lateBy.Load()); late > 0 && slices.Contains(answers, kind) && !retry.Pause(ctx, late) {
+		return nil, ctx.Err()
 	}
 	return r.Farm.Do(ctx, kind, payload)
 }
@@ -221,12 +234,12 @@ type unequalFarm struct {
 }
 
 // inUnequalFarm calls use with a farm whose machines serve a pool, and then checks the farm's books. It must be called in
-// a bubble, in a process of its own.
-func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func() float64, use func(*unequalFarm)) {
+// a bubble, in a process of its own. amend changes the genesis.
+func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func() float64, use func(*unequalFarm), amend ...func(*raftfsm.Genesis)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	// This source only gives the network its delays. The caller's seed chooses the rest.
 	f := &unequalFarm{world: &world{sites: &sites{simulation: &simulation{random: rand.New(rand.NewPCG(1, 0))}, ctx: ctx}, pool: pool, t: t}}
-	f.open(dir, fleet)
+	f.open(dir, fleet, amend)
 	defer func() {
 		cancel()
 		f.running.Wait()
@@ -257,7 +270,7 @@ func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func(
 }
 
 // open founds the farm, and starts its coordinator.
-func (f *unequalFarm) open(dir string, fleet []hardware) {
+func (f *unequalFarm) open(dir string, fleet []hardware, amend []func(*raftfsm.Genesis)) {
 	workers := len(fleet)
 	market := workers
 	if f.pool == poolHouse {
@@ -270,6 +283,9 @@ func (f *unequalFarm) open(dir string, fleet []hardware) {
 		}
 		g.Params.MillisPerMB = build.SlowLineMillisPerMB
 		g.Rules = build.Rules(*weekRules)
+		for _, change := range amend {
+			change(g)
+		}
 	}))
 	f.own = writeFarmDir(f.farm)
 	f.sources = f.newDir()
@@ -292,7 +308,7 @@ func (f *unequalFarm) boot(s *seller) {
 		RefillStake: new(false), // so that the stake shows each loss
 	}
 	if f.pool != poolHouse {
-		c.Stake = genuine.Amount(fleetStake)
+		c.Stake = genuine.Amount(cmp.Or(s.hardware.stake, fleetStake))
 		c.Rate = new(genuine.Amount(s.rate))
 	}
 	leave, ended := make(chan struct{}), make(chan struct{})
@@ -300,7 +316,7 @@ func (f *unequalFarm) boot(s *seller) {
 	c.Host.Leave = leave
 	c.GraceSeconds = new(3600) // as gavel down, it waits for its builds
 	resize := func(p *genuine.Parts) error {
-		p.Farm = resized{p.Farm, s.processors}
+		p.Farm = resized{p.Farm, s}
 		return nil
 	}
 	f.running.Go(func() {
@@ -316,7 +332,8 @@ func (f *unequalFarm) machineOf(worker build.ID) int {
 	return slices.IndexFunc(f.sellers, func(s *seller) bool { return s.signer.ID == worker })
 }
 
-// order returns the order of a user who raises the default time limit and maximum price for a long command.
+// order returns the order of a user who raises the default time limit for a long command. Under rules with flat
+// prices she raises the maximum price too.
 func (f *unequalFarm) order(c chore) *client.Order {
 	o := must(client.NewOrder(cmp.Or(c.sources, f.sources), []string{c.name, c.work.String()}, "out"))
 	o.Pool = f.pool
@@ -325,20 +342,16 @@ func (f *unequalFarm) order(c chore) *client.Order {
 	if c.processors > 1 {
 		o.Action.Limits.CPUMillis = int64(1000 * c.processors)
 	}
-	if f.pool == poolMarket {
+	if f.pool == poolMarket && !f.farm.genesis.Rules.Has(build.RuleSpotPaysByTime) {
 		o.MaxPrice = new(max(client.DefaultMaxPrice, spread*lowestRate*escrow.Credits(c.processors)*escrow.Credits(1+c.work/time.Second)))
 	}
 	return o
 }
 
-// follow waits until a build has settled, and returns it. If a rate pool has stopped it, the list goes on with the builds
+// follow waits until a build has settled, and returns it. If its pool has stopped it, the list goes on with the builds
 // that gavel submit sends in its place.
 func (f *unequalFarm) follow(buyer *client.Farm, id build.ID) (settled []*gavelv1.Build) {
-	note := func(b *gavelv1.Build) {
-		if b.State == build.Settled.String() && (len(settled) == 0 || !slices.Equal(settled[len(settled)-1].Id, b.Id)) {
-			settled = append(settled, b)
-		}
-	}
+	note := func(b *gavelv1.Build) { settled = withSettled(settled, b) }
 	ctx, cancel := context.WithTimeout(f.ctx, 24*time.Hour)
 	defer cancel()
 	for b, err := range buyer.WatchBuild(ctx, id) { // Finish would ask for the leader every three seconds
@@ -348,6 +361,14 @@ func (f *unequalFarm) follow(buyer *client.Farm, id build.ID) (settled []*gavelv
 		must(buyer.Finish(ctx, id, note))
 	}
 	return settled
+}
+
+// withSettled adds b to the tries of an order, if it has settled and is not their last already.
+func withSettled(tries []*gavelv1.Build, b *gavelv1.Build) []*gavelv1.Build {
+	if b.State == build.Settled.String() && (len(tries) == 0 || !slices.Equal(tries[len(tries)-1].Id, b.Id)) {
+		return append(tries, b)
+	}
+	return tries
 }
 
 func (f *unequalFarm) read(use func(*raftfsm.State)) { f.farm.nodes[0].machine().Read(use) }

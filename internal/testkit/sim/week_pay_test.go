@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -29,34 +28,40 @@ func (s *seller) costOf(processors int, d time.Duration) escrow.Credits {
 // countPay adds a settled build to the payroll. A seller's runs in one build count as one.
 func (w *week) countPay(c chore, b *build.Build) {
 	for _, s := range w.sellers {
-		var pay escrow.Credits
-		for _, t := range b.Transfers {
-			if t.To == s.signer.ID {
-				pay += t.Amount
-			}
-			if t.From == s.signer.ID {
-				pay -= t.Amount
-			}
-		}
+		pay := earnedBy(b, s)
 		w.pay.earned[s] += pay
-		var first *build.Attempt
-		var ran time.Duration
-		for i := range b.Attempts {
-			if a := &b.Attempts[i]; a.Worker == s.signer.ID {
-				ran += time.Duration(a.Opening.Work.Millis) * time.Millisecond
-				if first == nil {
-					first = a
-				}
-			}
-		}
-		if first == nil || s.trouble == tooSlow {
+		first := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == s.signer.ID })
+		if first < 0 || s.trouble == tooSlow {
 			continue
 		}
 		w.pay.runs++
-		if pay < s.costOf(c.processors, ran) {
-			w.pay.losses[w.causeOfLoss(s, c, b, first)]++
+		if pay < s.costOf(c.processors, ranFor(b, s)) {
+			w.pay.losses[w.causeOfLoss(s, c, b, &b.Attempts[first])]++
 		}
 	}
+}
+
+// earnedBy returns what a settled build has paid a seller, less her fines.
+func earnedBy(b *build.Build, s *seller) (pay escrow.Credits) {
+	for _, t := range b.Transfers {
+		if t.To == s.signer.ID {
+			pay += t.Amount
+		}
+		if t.From == s.signer.ID {
+			pay -= t.Amount
+		}
+	}
+	return pay
+}
+
+// ranFor returns the time of a seller's runs in a settled build.
+func ranFor(b *build.Build, s *seller) (ran time.Duration) {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Worker == s.signer.ID {
+			ran += time.Duration(a.Opening.Work.Millis) * time.Millisecond
+		}
+	}
+	return ran
 }
 
 // causeOfLoss says why the run a has earned less than its cost.
@@ -103,15 +108,8 @@ func (w *week) payReport() string {
 func inCredits(c escrow.Credits) float64 { return float64(c) / float64(escrow.One) }
 
 // mustEarnCost reports whether a seller's speed is ordinary. A pool pays for the time of the other parties, so it covers
-// the cost of each machine that is as fast as the middle one. A spot pool has a flat fee too. Over a whole week it also
-// covers a slower machine whose cost for the same work is within the validators' rate.
-func (w *week) mustEarnCost(s *seller) bool {
-	slowness := math.Sqrt(spread) / s.speed
-	if slowness < 1.01 {
-		return true
-	}
-	return longtest.Whole() && w.pool == poolMarket && s.trouble != tooSlow && float64(s.rate)*slowness <= float64(build.DefaultSpotRate)
-}
+// the cost of each machine that is as fast as the middle one.
+func (s *seller) mustEarnCost() bool { return math.Sqrt(spread)/s.speed < 1.01 }
 
 // checkPay demands that each seller of ordinary speed earns her stated cost.
 func (w *week) checkPay(t *testing.T) {
@@ -120,7 +118,7 @@ func (w *week) checkPay(t *testing.T) {
 	}
 	t.Log(w.payReport())
 	for _, s := range w.sellers {
-		if earned, cost := w.pay.earned[s], s.statedCost(); earned < cost && w.mustEarnCost(s) {
+		if earned, cost := w.pay.earned[s], s.statedCost(); earned < cost && s.mustEarnCost() {
 			t.Errorf("%s earns %v, and its running time costs it %v", s.name, earned, cost)
 		}
 	}

@@ -45,9 +45,9 @@ const (
 // See "The unequal week" in docs/CONTRIBUTING.md.
 func TestTroubledWeek(t *testing.T) {
 	longtest.Slow(t)
-	pools := []string{poolRate} // it has the shorter time limits
+	pools := []string{poolMarket} // it is the default, and has the same time limits as the rate pool
 	if longtest.Whole() {
-		pools = append(pools, poolMarket)
+		pools = append(pools, poolRate)
 	}
 	for _, pool := range pools {
 		t.Run(laneOfPool[pool], func(t *testing.T) {

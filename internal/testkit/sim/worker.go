@@ -238,7 +238,8 @@ func (h *hands) bid(ctx context.Context, o *gavelv1.Auction) error {
 	h.mu.Lock()
 	r := h.bids[auction]
 	if r == nil {
-		r = &build.Reveal{Build: build.ID(o.Build), Auction: auction, Price: escrow.One + escrow.Credits(h.random.Int64N(int64(escrow.One))), FinishMillis: 2_000}
+		rate := build.DefaultSpotRate/2 + escrow.Credits(h.random.Int64N(int64(build.DefaultSpotRate/2)))
+		r = &build.Reveal{Build: build.ID(o.Build), Auction: auction, Price: build.PriceOfWork(rate, o.Work), FinishMillis: 2_000}
 		for i := range r.Nonce {
 			r.Nonce[i] = byte(h.random.Uint32())
 		}
