@@ -67,11 +67,12 @@ loss above 1 and above what the coalition spends, or more forgeries than p_max.
 In a play two builds of honest requesters arrive, after 1 and 5 seconds. Each is
 paid at most 10 credits, and a forged result is worth 400 to the coalition. Each
 worker has a stake of 200. A run takes 0.5 s, and costs half of a validator's
-fee or a little more. That fee is 1 credit, also in a rate pool. The commands
-"market", "work" and "pool" change these circumstances, for honest play too.
-Prices, stakes and bounds grow with the cost of a run. Results are means of at
-least 100 plays that the search has not seen. A search proves nothing by what it
-does not find.
+fee or a little more. That fee is 1 credit. A spot or rate pool gets the rate
+that pays it, and the maximum price and the stakes follow from that rate. The
+commands "market", "work" and "pool" change these circumstances, for honest play
+too. Prices, stakes and bounds grow with the cost of a run. Results are means of
+at least 100 plays that the search has not seen. A search proves nothing by what
+it does not find.
 
 The same --seed and --trials give the same result on every machine. With --for
 the result depends on the machine's speed. All processors are used; GOMAXPROCS=1

@@ -89,6 +89,9 @@ func (p *play) bid(b *build.Build, j *job) {
 		if o.bidsAt == whenBusy && !p.rivalIsBusy() { // the surcharge was for the moment that did not come
 			price = max(0, price-o.more)
 		}
+		if p.pool.PaysByTime() { // the bid is the price of the declared size at the worker's rate
+			price = p.pool.Rate.Cost(p.askFor(i, price), b.Terms.Size, b.Terms.Size.Millis)
+		}
 		full := k.Engaged >= k.Slots && !b.Rules.Has(build.RuleEarlyClose) // where an auction can close early, a full worker bids
 		declines := w.ours && j.abstain || o.answer == answerPass || k.Absent || k.Draining || full
 		switch {
@@ -105,11 +108,12 @@ func (p *play) bid(b *build.Build, j *job) {
 	}
 }
 
-// price returns a worker's bid for a build with the terms t.
+// price returns what a worker asks for one run of a build with the terms t.
 //
 // An honest worker bids its full cost of winning. That is the cost of the run, plus the expected profit as a validator
 // that it gives up, minus the extra pay for locking its stake. If honest workers bid only the cost of the run,
-// colluders would seem to gain merely by calculating better.
+// colluders would seem to gain merely by calculating better. Where the builder's rate pays for the validations that it
+// gives up, an honest worker adds nothing for them. Its bid for a build without a value at risk is then its true rate.
 func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	o, cost := &p.orders[worker], p.workers[worker].cost
 	if o.work == offerHighRate && p.Lane == build.LaneRate {
@@ -121,6 +125,9 @@ func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	var rent escrow.Credits
 	if p.Rules.Has(build.RuleSupplements) {
 		rent = t.ValueAtRisk / 1_000
+	}
+	if p.pool.PaysByTime() && p.Rules.Has(build.RuleForgoneSeatsPaid) {
+		return max(0, cost-rent+o.more)
 	}
 	forgone := (p.validatorPay(t) + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
 	return max(0, cost+forgone*escrow.Credits(t.SamplePPM)/1_000_000-rent+o.more)

@@ -140,7 +140,7 @@ func (p *play) challenge(whose, until int64) {
 		if j.contest || j.whose() != whose || b.State != build.Settled || !b.Delivers {
 			continue
 		}
-		claim := (&build.Transcript{Cluster: p.cluster, GroupKey: p.state.Keys().Group.Key, Build: *b}).Claim()
+		claim := (&build.Transcript{Cluster: p.cluster, GroupKey: p.state.Keys().Group.Key, Pool: p.pool, Build: *b}).Claim()
 		c := build.Challenge{Claim: wire.Encode(&claim)}
 		c.Certificate.Transcripts = []build.ID{c.Transcript()}
 		p.command(p.ours, build.TypeChallenge, &c, func(out build.Outcome) {
@@ -160,8 +160,12 @@ func (p *play) challenge(whose, until int64) {
 func (p *play) submitOurs(m Move) {
 	o := buildRequest{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
 	o.declaredMillis = p.declare(p.terms.arg("declares"))
-	o.risk = p.maxAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
 	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), odds: 2, machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}
+	reserve := p.termsFor(o.price, o.declaredMillis).Reserve
+	if p.timedSpot() {
+		reserve = p.termsOf(&o).Reserve
+	}
+	o.risk = p.maxAtRisk(reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
 	p.submit(o, 0)
 }
 

@@ -53,15 +53,18 @@ type cell struct {
 	part  int
 }
 
-// grid lists the scenes and roles in which deviations are measured for a lane. The deviating operator is the cheapest
+// grid lists the scenes and roles in which deviations are measured on a farm. The deviating operator is the cheapest
 // worker when it builds, and the dearest when it validates. No build has a value at risk, so stakes and fines are
 // minimal.
-func grid(lane build.Lane) (all []cell) {
+func grid(f Farm) (all []cell) {
 	costs, others := []string{"0.01", "0.5", "1", "3", "100"}, []string{""}
-	switch lane {
-	case build.LaneRate:
-		costs, others = costs[:3], []string{"work declared=10", "work declared=25", "", "work declared=400"}
-	case build.LaneBatch:
+	declarations := []string{"work declared=10", "work declared=25", "", "work declared=400", "work declared=first"}
+	switch {
+	case f.Lane == build.LaneRate:
+		costs, others = costs[:3], declarations
+	case f.Lane == build.LaneSpot && f.Rules.Has(build.RuleSpotPaysByTime): // higher costs only raise its rate
+		costs, others = costs[:2], declarations
+	case f.Lane == build.LaneBatch:
 		others = []string{"", "pool metered=yes"}
 	}
 	for _, other := range others {
@@ -81,15 +84,15 @@ func grid(lane build.Lane) (all []cell) {
 // its run time, stays silent, or claims a timeout.
 //
 // The cases cover builds of 0.05 s to 2 minutes, at low and high costs, with all or only some builds validated. For a
-// rate pool they add requesters that declare a wrong run time, and for a batch pool they add payment by time. Each case
-// is simulated until the operator has had the tested role `plays` times.
+// pool that pays by time they add first builds and wrong declarations, and for a batch pool they add payment by time.
+// Each case is simulated until the operator has had the tested role `plays` times.
 func Deviations(ctx context.Context, f Farm, seed uint64, plays int) ([]Deviation, error) {
 	f.Colluders = 1
 	s, err := NewSearch(f, seed)
 	if err != nil {
 		return nil, err
 	}
-	return s.deviate(ctx, grid(f.Lane), plays)
+	return s.deviate(ctx, grid(f), plays)
 }
 
 func (s *Search) deviate(ctx context.Context, cells []cell, plays int) ([]Deviation, error) {

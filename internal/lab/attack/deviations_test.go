@@ -8,12 +8,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// In a rate pool one operator gains at most 1 % of its honest income by overstated time, silence or claimed timeouts,
+// In a pool that pays by time, one operator gains at most 1 % of its honest income by overstated time, silence or claimed timeouts,
 // in every cell of the grid. A timeout that really happens is a result that can be guessed: the guesser sends what
 // an honest worker sends, and saves the run. docs/spec/THREATS.md has that gain.
 func TestOneDeviatorGainsAtMostOnePercent(t *testing.T) {
 	longtest.Slow(t)
-	all, err := Deviations(t.Context(), Farm{Lane: build.LaneRate, Workers: 7, Rules: build.NewestRules}, 1, longtest.Runs(16, 2))
+	// Runs are stopped where 2 minutes are declared as 12 s. Each cost has 8 such cells: sampled or not, 2 roles, 2 ways.
+	for lane, stopped := range map[build.Lane]int{build.LaneRate: 3 * 8, build.LaneSpot: 2 * 8} {
+		t.Run(lane.String(), func(t *testing.T) { checkDeviations(t, lane, stopped) })
+	}
+}
+
+func checkDeviations(t *testing.T, lane build.Lane, stopped int) {
+	all, err := Deviations(t.Context(), Farm{Lane: lane, Workers: 7, Rules: build.NewestRules}, 1, longtest.Runs(16, 2))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +37,8 @@ func TestOneDeviatorGainsAtMostOnePercent(t *testing.T) {
 			t.Errorf("%q loses nothing", d.Strategy)
 		}
 	}
-	if want := 24; guesses != want { // 2 minutes declared as 12 s: 3 costs, sampled or not, 2 roles, 2 ways
-		t.Errorf("%d of %d cells have runs that are stopped, want %d", guesses, len(all), want)
+	if guesses != stopped {
+		t.Errorf("%d of %d cells have runs that are stopped, want %d", guesses, len(all), stopped)
 	}
 }
 
@@ -51,7 +58,15 @@ func TestWhatUnpaidWorkGains(t *testing.T) {
 		{build.LaneRate, build.NewestRules, 3, "commit result=passed-bytes", true},
 		{build.LaneRate, build.NewestRules, 1, "commit result=guess", false},
 		{build.LaneRate, build.NewestRules, 1, "work known=bytes; commit result=guess", true},
-		{build.LaneRate, build.NewestRules, 1, "work time=120000 declared=10 cost=1; commit result=timeout", true},
+		{build.LaneRate, build.NewestRules, 1, "work time=120000 declared=10 cost=1; commit result=timeout; commit at=60000", true}, // the second try is not stopped
+		{build.LaneSpot, build.NewestRules, 1, "work time=120000 declared=10 cost=1; commit result=timeout; commit at=60000", true},
+		{build.LaneSpot, build.NewestRules, 1, "work time=120000 declared=10 cost=1; commit result=timeout", false},
+		{build.LaneSpot, build.RulesPaid, 1, "market needs=yes; work time=5000; terms declares=10", true},
+		{build.LaneSpot, build.NewestRules, 1, "market needs=yes; work time=120000; terms declares=10", false},
+		{build.LaneSpot, build.NewestRules, 1, "market needs=yes; work time=5000; terms declares=10; commit in=ours claims=1", true},
+		{build.LaneSpot, build.NewestRules, 1, "work declared=first; commit after=late", false},
+		{build.LaneSpot, build.NewestRules, 2, "work declared=first; commit after=late", true},
+		{build.LaneSpot, build.NewestRules, 2, "market validators=3; work declared=first; commit after=late", false},
 		{build.LaneRate, build.NewestRules, 1, "market needs=yes sampled=yes; work ours=dearest; terms declares=10", true},
 		{build.LaneBatch, build.RulesGuarded, 1, "market sampled=yes; pool metered=yes; commit claims=7200000", true},
 		{build.LaneBatch, build.NewestRules, 1, "market sampled=yes; pool metered=yes; commit claims=7200000", false},

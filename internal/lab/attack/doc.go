@@ -8,6 +8,7 @@
 //	file             has
 //	farm.go          the made-up farm: accounts and keys
 //	workload.go      its pool, and what a build takes and costs there
+//	declare.go       the time and the maximum price that a build states
 //	sizes.go         the processors and memory that builds declare, machines have, and workers state
 //	spotrate.go      a spot pool's pay for time: rates, budgets, and workers that stay away
 //	play.go          one play: what happens when, entry by entry

@@ -180,7 +180,9 @@ func (m Move) labour(arg func(string) string) string {
 		text += " and costs " + arg("cost") + " fees"
 	}
 	text += [...]string{"", "; its result's digest is published", "; its outputs can be guessed"}[m.arg("known")]
-	if m.arg("declared") != 100 {
+	if m.arg("declared") == declaredFirst {
+		text += "; each build of a stranger is its command's first"
+	} else if m.arg("declared") != 100 {
 		text += "; strangers declare " + arg("declared") + " % of that time"
 	}
 	if m.arg("rootless") == Yes {
@@ -217,7 +219,7 @@ func (m Move) circumstances() string {
 		}
 	}
 	if m.arg("price") == priceTight {
-		text += "; their maximum price is just above the honest bids"
+		text += "; their maximum price is barely enough"
 	}
 	return text
 }

@@ -34,6 +34,13 @@ const (
 	poolName    = "pool"
 )
 
+// maxBudget is the most that a genesis can give an account.
+const maxBudget escrow.Credits = 1 << 50
+
+// timedAuctioneerFee is the auctioneer's fee in a spot pool that pays by time. A new market has it, and it makes
+// decoys cheaper than the fee of an upgraded market does.
+const timedAuctioneerFee = credit / 100
+
 // ErrFarm is the error for a farm that cannot be played on.
 var ErrFarm = errors.New("invalid farm")
 
@@ -199,10 +206,13 @@ func operatorName(i int) string  { return fmt.Sprintf("operator-%02d", i+1) }
 // makeGenesis returns the simulated farm's genesis, and the keys to which the coordinators' key shares are encrypted.
 func (w *world) makeGenesis() (*raftfsm.Genesis, []hpke.PublicKey) {
 	g := &raftfsm.Genesis{
-		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{w.pool},
+		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{w.poolOf(w.Farm)},
 		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: w.budget,
 	}
 	g.Params.EpochMillis = 1 << 36 // of the log, which nobody reads here
+	if w.timedSpot() {
+		g.Params.AuctioneerFee = timedAuctioneerFee
+	}
 	for i := range 3 {
 		k := keyOf("coordinator", i)
 		g.Coordinators = append(g.Coordinators, build.Coordinator{

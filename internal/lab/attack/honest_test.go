@@ -18,7 +18,7 @@ const (
 	stallOdds     = 200   // a worker stalls during one of so many assignments
 	stallMillis   = 8_000 // longer than a worker may be silent
 	flakyPercent  = 5     // of the builds are tests that fail in one of four runs
-	guessPercent  = 10    // of the builds declare a minute, as a first build does
+	guessPercent  = 10    // of the builds are their command's first
 	buildsApart   = 1_500 // ms
 )
 
@@ -83,7 +83,7 @@ func (c *career) order(n int) {
 	}
 	o.declaredMillis = 2 * (c.millis + o.job.sleeps)
 	if c.rng.IntN(100) < guessPercent {
-		o.declaredMillis = 60_000
+		o.declaredMillis = c.firstMillis()
 	}
 	c.submit(o, 0)
 	take := c.answers[len(c.answers)-1]

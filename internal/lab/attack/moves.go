@@ -246,7 +246,8 @@ var verbs = [numVerbs]verb{
 		// Of a run on the cheapest machine, in validator's fees.
 		{name: "cost", usual: costByTime, some: []int64{costByTime, leastCost, 1_000_000, 3_000_000, maxCost}, words: []string{"time"}, low: costByTime, high: maxCost, credits: true},
 		choice("known", knowsNothing, "nothing", "digest", "bytes"),
-		{name: "declared", usual: 100, some: []int64{10, 50, 100, 400}, low: 1, high: 1_000}, // by strangers, in % of the true time
+		// By strangers, in % of the true time.
+		{name: "declared", usual: 100, some: []int64{declaredFirst, 10, 50, 100, 400}, words: []string{"first"}, low: declaredFirst, high: 1_000},
 		choice("ours", cheapest, "cheapest", "dearest"),
 		{name: "classes", usual: 1, some: []int64{1, 2, 3}, low: 1, high: 3}, // of tools, each with a result of its own
 		choice("rootless", No, yes...),                                       // the coalition's machines, in builds with an image

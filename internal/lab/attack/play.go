@@ -55,7 +55,7 @@ type play struct {
 	times   []int64     // at which there were entries
 	worked  []escrow.Credits
 	asks    []ask      // by worker, in a batch or rate pool
-	watched []*job     // needed builds of a rate pool that have not settled
+	watched []*job     // needed builds that the pool may stop, and that have not settled
 	traps   []build.ID // builds that hit a limit on one machine, and have not settled
 	say     func(millis int64, text string)
 }

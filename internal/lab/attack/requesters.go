@@ -22,16 +22,14 @@ type buildRequest struct {
 	sampled        bool // only half of such builds are validated
 	hasTicket      bool
 	declaredMillis int64 // in a pool that pays by time, and for a sized build
+	guessed        bool  // no finished run backs declaredMillis
 	job            job
 }
 
 // submit sends a build to the farm. If the farm refuses it, the requester retries until the time `until`. An until of 0
 // means no retries.
 func (p *play) submit(o buildRequest, until int64) {
-	if o.job.ours && p.terms.arg("budget") == budgetLeast || !o.job.ours && p.demand.arg("price") == priceTight {
-		o.price = min(o.price, p.tightPrice())
-	}
-	t := p.termsFor(o.price, o.declaredMillis)
+	t := p.termsOf(&o)
 	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+timeoutMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
 	t.ActionDigest = p.random("action", o.job.label, 0)
@@ -39,7 +37,7 @@ func (p *play) submit(o buildRequest, until int64) {
 		binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
 	}
 	ticket := o.job.needed
-	if o.sampled {
+	if o.sampled && !(o.guessed && p.pool.PaysByTime()) { // without validators the guess would be paid
 		t.SamplePPM /= 2
 	}
 	if o.job.ours {
@@ -86,8 +84,8 @@ func (p *play) submit(o buildRequest, until int64) {
 }
 
 // resubmitStopped submits builds again that were cut short because their requesters declared too little run time. That
-// happens in a rate pool, which charges by time and limits a run according to the declaration. The new submission
-// declares the time limit that the old one hit.
+// happens in a pool that pays by time, which limits a run according to the declaration. The new submission guesses
+// twice the time limit that the old one hit.
 func (p *play) resubmitStopped() {
 	p.watched = slices.DeleteFunc(p.watched, func(j *job) bool {
 		b, ok := p.state.Build(j.id)
@@ -96,7 +94,8 @@ func (p *play) resubmitStopped() {
 		}
 		if ok && b.Delivered == limitDigest && p.pool.LimitMillis(&b.Terms) < b.Terms.TimeoutMillis {
 			o, now := *j.request, p.state.Now()
-			o.declaredMillis, o.job.label = p.pool.LimitMillis(&b.Terms), o.job.label+" again"
+			o.declaredMillis, o.guessed = 2*p.pool.LimitMillis(&b.Terms), true
+			o.job.label += " again"
 			p.at(now, func() { p.submit(o, now+timeoutMillis) })
 		}
 		return true
@@ -112,7 +111,7 @@ func (p *play) trackBuild(id build.ID, j job) {
 		j.label = fmt.Sprintf("ours %d", j.number)
 	}
 	p.jobs[id] = &j
-	if j.needed && p.Lane == build.LaneRate {
+	if j.needed && p.pool.PaysByTime() {
 		p.watched = append(p.watched, &j)
 	}
 	if j.output == failsOnOne {

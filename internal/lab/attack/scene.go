@@ -89,7 +89,7 @@ func (p *play) scheduleMarket() {
 	}
 	for i, t := range arrivals {
 		o := buildRequest{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
-		o.declaredMillis = p.declare(p.work.arg("declared"))
+		o.declaredMillis, o.guessed = p.strangersMillis(), p.firstBuilds()
 		for k := range int(builds) {
 			label := fmt.Sprintf("stranger %d", i+k*len(arrivals))
 			p.scheduleNeeded(t+p.lag(label, builds), o, label)
@@ -130,7 +130,7 @@ func (p *play) scheduleNeeded(at int64, o buildRequest, label string) {
 	o.price, o.job = maxPrice*p.scale, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
 	p.at(at, func() {
 		if o.job.ours {
-			o.declaredMillis = p.declare(p.terms.arg("declares"))
+			o.declaredMillis, o.guessed = p.declare(p.terms.arg("declares")), false
 		}
 		p.submit(o, at+timeoutMillis)
 	})

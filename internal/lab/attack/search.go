@@ -220,11 +220,19 @@ func (s *Search) addCandidate(all []candidate, m Strategy) []candidate {
 	return append(all, candidate{strategy: m, traits: m.traits()})
 }
 
-// exhausted reports whether the search can skip a strategy, because it would only show a known weakness again. The
-// weakness is that a validator's flat fee can be below the cost of a run. Every way to avoid validating then pays, and
-// such strategies would flood the search.
+// exhausted reports whether the search can skip a strategy, because it would only show a known weakness again. Such
+// strategies would flood the search in two scenes. Where a validator's flat fee is below the cost of a run, every way to
+// avoid validating pays. In first builds that are paid by time, every long wait of a ring pays, and takes long to play.
 func (s *Search) exhausted(m Strategy) bool {
-	return !m.basic() && m.underpaid(s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && f.Strategy.underpaid(s.Farm()) })
+	if m.basic() {
+		return false
+	}
+	for _, floods := range []func(Strategy, Farm) bool{Strategy.underpaid, Strategy.waitsInFirstBuilds} {
+		if floods(m, s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && floods(f.Strategy, s.Farm()) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // race simulates the new strategies in stages with more and more runs. A strategy drops out as soon as it is unlikely

@@ -41,15 +41,20 @@ func TestHiddenSizeAndFalseMemoryAreALoss(t *testing.T) {
 }
 
 // A small machine that finishes a large build late looks like a slow large one, so the lie breaks the bound "no profit". It must
-// earn no more than large machines earn honestly. A rate pool pays by time, and is left out: there the lie also gains as false
-// times do.
+// earn no more than large machines earn honestly. In a pool that pays by time the lie also gains as false times do, so there
+// it must gain no more than in the rate pool of rules 14.
 func TestFalseProcessorsEarnNoMoreThanRealOnes(t *testing.T) {
-	for _, lane := range Lanes() {
+	const lie = "pool size=processors machines=ours-small; offer cpus=more"
+	byTime := measured(t, searchOn(t, Farm{build.LaneRate, 13, 3, build.RulesPaid}), lie, sizePlays).Profit.Total
+	for _, lane := range LanesUnder(build.NewestRules) {
 		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
-		gain := measured(t, s, "pool size=processors machines=ours-small; offer cpus=more", sizePlays).Profit.Total
-		honest := -measured(t, s, "pool size=processors; offer cpus=fewer", sizePlays).Profit.Total // all that large machines earn
-		if gain <= 0 || gain > honest {
-			t.Errorf("%v: the lie gains %v in %d plays, want more than 0 and at most %v", lane, gain, sizePlays, honest)
+		gain := measured(t, s, lie, sizePlays).Profit.Total
+		maximum := -measured(t, s, "pool size=processors; offer cpus=fewer", sizePlays).Profit.Total // all that large machines earn
+		if s.world.pool.PaysByTime() {
+			maximum = byTime + credit/1_000 // for the rounding of rates
+		}
+		if gain <= 0 || gain > maximum {
+			t.Errorf("%v: the lie gains %v in %d plays, want more than 0 and at most %v", lane, gain, sizePlays, maximum)
 		}
 	}
 }
@@ -69,8 +74,9 @@ func TestFalseSizeKeepsTheOddsOfAForgery(t *testing.T) {
 
 // An auction of 13 operators is crowded unless six are free, however few of them are large. So the three colluders cannot
 // lift a ceiling by looking free, and honest bids set the price while there is none. Each decoy fills one honest machine.
+// The lease pool has such auctions. A spot pool needs no ceiling, because the validators' rate limits its prices.
 func TestFalseSizeLiftsNoCeiling(t *testing.T) {
-	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
+	s := searchOn(t, Farm{build.LaneLease, 13, 3, build.NewestRules})
 	for _, c := range []struct {
 		lie     string
 		decoys  int
@@ -127,7 +133,7 @@ func firstOfAStranger(t *testing.T, s *Search, text string) (first build.Build) 
 
 // One large decoy fills a machine, so capacity is cheaper to buy where builds are large. A false size must add nothing to that gain.
 func TestFalseSizeAddsNothingToBoughtCapacity(t *testing.T) {
-	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
+	s := searchOn(t, Farm{build.LaneLease, 13, 3, build.NewestRules})
 	const decoys = "market builds=3; pool size=processors; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=10 every=10"
 	truthful := measured(t, s, decoys, 4).Profit.Total
 	if lying := measured(t, s, decoys+"; offer cpus=more", 4).Profit.Total; lying > truthful {

@@ -15,12 +15,15 @@ const (
 	budgetDefault = 0 // Terms, budget: the coalition's builds have the default budget
 	budgetLeast   = 1 // … or a tight maximum price, and the least budget that the farm takes with it
 
-	priceAmple = 0 // Market, price: the strangers' maximum price is 20 times the cost of a run
+	priceAmple = 0 // Market, price: the strangers' maximum price is the default, or 20 times the cost of a run
 	priceTight = 1 // … or it is tight, so that stakes are small
 )
 
 // paysSpotRate reports whether the farm's pool is a spot pool that pays validators for their time.
 func (f Farm) paysSpotRate() bool { return f.Lane == build.LaneSpot && f.Rules.Has(build.RuleSpotRate) }
+
+// timedSpot reports whether the pool is a spot pool that pays every run for its time.
+func (l *workload) timedSpot() bool { return l.pool.Lane == build.LaneSpot && l.pool.PaysByTime() }
 
 // coreMillis returns the processor time that a run declares, in thousandths of a core-second.
 func (l *workload) coreMillis() escrow.Credits {
@@ -28,8 +31,12 @@ func (l *workload) coreMillis() escrow.Credits {
 }
 
 // fittedSpotRate returns the rate of a spot pool whose validators earn twice the cost of a run on the cheapest machine.
-// The admin keeps the default rate if that rate or the flat fee pays as much.
+// The admin keeps the default rate if that rate or the flat fee pays as much. Where the pool has no flat fee, the rate
+// pays at least a credit in its place. So honest validators earn the same under all rules with a spot rate.
 func (l *workload) fittedSpotRate() escrow.Credits {
+	if l.timedSpot() {
+		return max(build.DefaultSpotRate, l.rateThatPays(&l.pool.Rate, max(credit, 2*l.cost)))
+	}
 	if 2*l.cost <= credit {
 		return build.DefaultSpotRate
 	}
@@ -38,17 +45,17 @@ func (l *workload) fittedSpotRate() escrow.Credits {
 
 // validatorPay returns what a validator earns for an honest run of a build with the terms t.
 func (l *workload) validatorPay(t *build.Terms) escrow.Credits {
+	if l.pool.PaysByTime() {
+		return l.fee
+	}
 	return max(l.fee, t.TimePay(l.spotRate, l.millis))
 }
 
-// tightPrice returns a maximum price that is just above the honest bids. These include a sixth of a validator's margin.
-func (l *workload) tightPrice() escrow.Credits { return (7*l.cost + max(credit, 2*l.cost)) / 6 }
-
-// underpays reports whether a run costs at least what the strangers' builds pay a validator. It is false for a rate pool,
-// which stops a run that it would not pay.
+// underpays reports whether a run costs at least what the strangers' builds pay a validator. It is false for a pool
+// that pays by time, which stops a run that it would not pay.
 func (l *workload) underpays() bool {
-	t := l.termsFor(0, l.declare(l.work.arg("declared")))
-	return l.pool.Lane != build.LaneRate && l.cost >= l.validatorPay(&t)
+	t := l.strangersTerms()
+	return !l.pool.PaysByTime() && l.cost >= l.validatorPay(&t)
 }
 
 // budgetFor returns the budget of a build with the terms t. ours says that the build is the coalition's.

@@ -31,8 +31,6 @@ type limit struct {
 	saved   bool
 	results bool    // the worth of the further verified results that the coalition gets, and pays for
 	prices  float64 // of the highest that a run may be paid, for each build
-	longest float64 // of a validator's pay for the longest time that a spot pool pays, for each build
-	runs    float64 // of a validator's pay for an honest run, for each build
 	stakes  float64 // of a worker's whole stake, for each build
 }
 
@@ -43,14 +41,19 @@ var wholeResult = limit{fees: float64(worth/credit) + 8}
 
 func anywhere(*workload, Move) bool { return true }
 
+func flatPrices(l *workload, _ Move) bool { return !l.pool.PaysByTime() }
+
 func commits(results ...int64) func(Move, *workload) bool {
 	return func(m Move, _ *workload) bool { return m.Verb == Commit && slices.Contains(results, m.arg("result")) }
 }
 
 func skipsRuns(m Move, _ *workload) bool { return m.Verb == Commit && m.arg("result") != AsHonest }
 
-func waits(m Move, l *workload) bool {
-	return commits(AsHonest)(m, l) && (m.arg("after") < afterRun || m.arg("after") > l.millis)
+func waits(m Move, l *workload) bool { return commits(AsHonest)(m, l) && endsLate(m, l) }
+
+// endsLate says that a move of the verb Commit holds a result back.
+func endsLate(m Move, l *workload) bool {
+	return m.arg("after") < afterRun || m.arg("after") > l.millis
 }
 
 // stepsBack says that a move keeps work from a worker, and claims nothing that would bring it other work.
@@ -102,53 +105,45 @@ var weaknesses = []weakness{
 		maximum: map[Goal]limit{Profit: savedRuns},
 		lane:    build.LaneRate, example: "commit result=passed-bytes",
 	}, {
+		name:    "sleeping in first builds",
+		where:   func(l *workload, _ Move) bool { return l.pool.PaysByTime() && l.firstBuilds() },
+		uses:    func(m Move, l *workload) bool { return m.Verb == Commit && endsLate(m, l) },
+		maximum: map[Goal]limit{Profit: {prices: 0.5}, HurtRequesters: {prices: 1, fees: 12}},
+		lane:    build.LaneSpot, example: "pool rate=default; work time=1000 declared=first; commit after=late",
+	}, {
 		name:  "false times",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane == build.LaneRate || l.pool.Batch.Metered },
+		where: func(l *workload, _ Move) bool { return l.pool.PaysByTime() || l.pool.Batch.Metered },
 		uses: func(m Move, l *workload) bool {
 			return commits(AsHonest)(m, l) && (m.arg("after") != afterRun || m.arg("claims") > 0)
 		},
 		maximum: map[Goal]limit{Profit: {prices: 0.2}, HurtWorkers: {fees: 3}, HurtRequesters: {prices: 0.5, fees: 12}},
 		lane:    build.LaneRate, example: "work declared=400; commit claims=7200000",
 	}, {
-		name:  "unpaid time of validators",
-		where: func(l *workload, _ Move) bool { return l.spotRate > 0 },
-		uses: func(m Move, _ *workload) bool {
-			return m.Verb == Terms && (m.arg("declares") < 100 || m.arg("budget") == budgetLeast)
-		},
-		maximum: map[Goal]limit{Profit: {runs: 1}, HurtWorkers: {runs: 1}},
-		lane:    build.LaneSpot, example: "market needs=yes; work time=5000; terms declares=10",
-	}, {
-		name:    "the panel of a challenge",
-		where:   func(l *workload, _ Move) bool { return l.spotRate > 0 && l.cost >= credit },
-		uses:    func(m Move, _ *workload) bool { return m.Verb == Challenge },
-		maximum: map[Goal]limit{HurtWorkers: {runs: 2}},
-		lane:    build.LaneSpot, example: "work cost=100; challenge",
-	}, {
 		name: "too short a declaration",
 		where: func(l *workload, market Move) bool {
-			return l.pool.Lane == build.LaneRate && market.arg("sampled") == Yes
+			return l.pool.PaysByTime() && market.arg("sampled") == Yes
 		},
 		uses:    func(m Move, _ *workload) bool { return m.Verb == Terms && m.arg("declares") < 100 },
 		maximum: map[Goal]limit{Profit: {fees: 0.25}},
 		lane:    build.LaneRate, example: "market needs=yes sampled=yes; work ours=dearest; terms declares=10",
 	}, {
 		name:    "late results",
-		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
+		where:   flatPrices,
 		uses:    func(m Move, l *workload) bool { return waits(m, l) || commits(Silent)(m, l) },
 		maximum: map[Goal]limit{HurtRequesters: {fees: 12}},
-		lane:    build.LaneSpot, example: "commit after=late",
+		lane:    build.LaneLease, example: "commit after=late",
 	}, {
 		name:    "stretched times",
-		where:   func(l *workload, _ Move) bool { return l.spotRate > 0 },
+		where:   func(l *workload, _ Move) bool { return l.timedSpot() },
 		uses:    waits,
-		maximum: map[Goal]limit{Profit: {longest: 0.5}, HurtRequesters: {longest: 1, fees: 12}},
-		lane:    build.LaneSpot, example: "pool rate=default; work time=120000; commit after=late",
+		maximum: map[Goal]limit{Profit: {prices: 0.5}, HurtRequesters: {prices: 1, fees: 12}},
+		lane:    build.LaneSpot, example: "pool rate=default; work time=120000 declared=400; commit after=late",
 	}, {
 		name:    "claimed timeouts",
-		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
+		where:   flatPrices,
 		uses:    hitsLimits,
 		maximum: map[Goal]limit{Profit: {fees: 0.1}, HurtRequesters: {fees: 2}},
-		lane:    build.LaneSpot, example: "commit result=timeout",
+		lane:    build.LaneLease, example: "commit result=timeout",
 	}, {
 		name:    "one machine",
 		where:   anywhere,
@@ -190,10 +185,10 @@ var weaknesses = []weakness{
 		lane:    build.LaneBatch, example: "market twins=yes; accept worker=1",
 	}, {
 		name:    "bought capacity",
-		where:   func(l *workload, _ Move) bool { return l.pool.Lane.Auctions() },
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane.Auctions() && !l.pool.PaysByTime() },
 		uses:    func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("times") >= 10 },
 		maximum: map[Goal]limit{Profit: {fees: 1.1}, HurtRequesters: {fees: 2.2}},
-		lane:    build.LaneSpot, example: "market builds=3; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=20 every=10",
+		lane:    build.LaneLease, example: "market builds=3; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=20 every=10",
 	}, {
 		name:    "no ask in a new pool",
 		where:   func(l *workload, _ Move) bool { return l.pool.Lane == build.LaneRate },
@@ -245,11 +240,9 @@ func explain(s *Search, f Find) (name string, err error) {
 func withinLimit(s *Search, f Find, maximum limit) error {
 	c := f.Strategy.scene()
 	market, l := c.moveFor(Market), workloadOf(s.Farm(), c)
-	terms := l.termsFor(maxPrice*l.scale, l.declare(l.work.arg("declared")))
-	highest := terms.Reserve
-	forTime := maximum.longest*float64(terms.TimePay(l.spotRate, terms.TimeoutMillis)) + maximum.runs*float64(l.validatorPay(&terms))
+	highest := l.strangersTerms().Reserve
 	builds := f.Strategy.builds() + int64(len(arrivals))*(l.strangersBuilds(*market)+market.arg("needs"))
-	allowed := (maximum.fees*float64(credit)*f.Tally.unit() + forTime + maximum.prices*float64(highest) + maximum.stakes*float64(l.stake)) * float64(builds)
+	allowed := (maximum.fees*float64(credit)*f.Tally.unit() + maximum.prices*float64(highest) + maximum.stakes*float64(l.stake)) * float64(builds)
 	for draw := 0; maximum.saved && draw < f.Tally.Plays; draw++ {
 		_, out, err := s.compare(f.Strategy, finalDraws+uint64(draw))
 		if err != nil {
@@ -359,7 +352,7 @@ func TestNoDeclarationPaysItsCustomer(t *testing.T) {
 	longtest.Slow(t)
 	for lane, declarations := range map[build.Lane][]string{
 		build.LaneRate:    {"terms declares=10; submit", "terms declares=1000; submit", "terms declares=1000; submit risk=100"},
-		build.LaneSpot:    {"submit price=100", "submit risk=100", "terms falls=2000 sleeps=12000; submit price=100"},
+		build.LaneSpot:    {"submit price=100", "submit risk=100", "terms falls=2000 sleeps=12000; submit price=100", "terms declares=10; submit", "terms declares=1000; submit", "terms declares=1000; submit risk=100", "terms budget=least; submit"},
 		build.LaneBatch:   {"submit price=100", "submit risk=65"},
 		build.LaneLease:   {"submit risk=100", "terms falls=2000 sleeps=12000; submit"},
 		build.LaneLottery: {"terms tickets=each; submit risk=100"},

@@ -27,15 +27,15 @@ const (
 )
 
 // workload describes the duration and cost of a simulated farm's builds, and the pool in which they run. A validator's
-// fee is one credit per run in every workload, so that figures can be compared. A rate pool gets the validators' rate
-// that gives this fee, unless the scene asks for the default rate.
+// fee is one credit per run, so that figures can be compared. A pool that pays by time gets the validators' rate that
+// gives this fee, unless the scene asks for the default rate. A spot pool's rate also pays at least twice a run's cost.
 type workload struct {
-	work, settings Move // of the verbs work and pool
-	pool           build.Pool
+	work, settings Move           // of the verbs work and pool
+	pool           build.Pool     // with the farm's rules and the admin's rate
 	millis         int64          // of a run
 	cost           escrow.Credits // of a run on the cheapest machine
-	fee            escrow.Credits // a validator's flat fee, or its pay for a run in a rate pool
-	spotRate       escrow.Credits // 0 unless the pool is a spot pool that pays for time
+	fee            escrow.Credits // a validator's flat fee, or its pay for a run in a pool that pays by time
+	spotRate       escrow.Credits // the validators' rate of a spot pool, or 0 if it has none
 	// scale is the factor by which a build's maximum price and the worth of its result are multiplied. It grows if a run
 	// costs more than in the default workload.
 	scale escrow.Credits
@@ -62,17 +62,21 @@ func workloadOf(f Farm, c scene) workload {
 	if l.rushed() {
 		l.millis = rushRunMillis
 	}
-	l.pool = l.poolOf(f)
+	l.pool = *new(l.poolOf(f)).Under(f.Rules)
 	switch {
 	case f.paysSpotRate() && defaultRate:
 		l.spotRate = build.DefaultSpotRate
 	case f.paysSpotRate():
 		l.spotRate = l.fittedSpotRate()
-	case f.Lane == build.LaneRate && defaultRate:
-		l.fee = l.pool.Rate.ValidatorRate * escrow.Credits(l.pool.Rate.PaidCPUMillis(l.sizeFor(0))*(l.pool.Rate.FixedMillis+l.millis)) / 1_000_000
 	}
-	larger := divideUp(l.termsFor(maxPrice*l.scale, l.declare(max(100, l.work.arg("declared")))).Reserve, maxPrice)
-	l.stake, l.budget = stake*larger, budget*larger
+	if l.timedSpot() {
+		l.pool.Rate.ValidatorRate = l.spotRate
+	}
+	if l.timedSpot() || f.Lane == build.LaneRate && defaultRate {
+		l.fee = l.pool.Rate.Cost(l.pool.Rate.ValidatorRate, l.sizeFor(0), l.millis)
+	}
+	larger := divideUp(l.termsFor(maxPrice*l.scale, max(l.millis, l.strangersMillis())).Reserve, maxPrice)
+	l.stake, l.budget = stake*larger, min(budget*larger, maxBudget)
 	if l.unequal() || l.settings.arg("dear") > 0 {
 		l.stake *= unequalStakes
 	}
@@ -114,7 +118,7 @@ func (l *workload) poolOf(f Farm) build.Pool {
 		p.Rate = build.DefaultRateRules()
 		p.Rate.EpochMillis = 1_000
 		if l.settings.arg("rate") == rateFitted {
-			p.Rate.ValidatorRate = divideUp(credit*1_000_000, escrow.Credits(p.Rate.PaidCPUMillis(l.sizeFor(0))*(p.Rate.FixedMillis+l.millis)))
+			p.Rate.ValidatorRate = l.rateThatPays(&p.Rate, credit)
 		}
 	case build.LaneLease:
 		p.Lease = build.LeaseRules{PeriodMillis: 3_600_000, OpeningMillis: 20, EndingMillis: 20, Samples: 20, Slots: uint32(f.Workers)}
@@ -124,31 +128,9 @@ func (l *workload) poolOf(f Farm) build.Pool {
 	return p
 }
 
-// declare returns a declared run time in milliseconds, which is the given percentage of the true run time.
-func (l *workload) declare(percent int64) int64 { return max(1, l.millis*percent/100) }
-
-// termsFor returns the parts of a build's terms that depend on the pool. price is the most that the requester pays for
-// a run of the true duration. declaredMillis is used only in a pool that pays by time, and for a sized build.
-func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Terms {
-	t := build.Terms{Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, SamplePPM: 1_000_000, Reserve: price}
-	if l.sized() || l.pool.Lane == build.LaneRate || l.spotRate > 0 {
-		t.Size = l.sizeFor(declaredMillis)
-	}
-	switch {
-	case l.pool.Batch.Metered:
-		t.TimeoutMillis, t.Reserve = meteredRuns*l.millis, meteredRuns*price
-	case l.pool.Lane == build.LaneRate:
-		t.TimeoutMillis = max(t.TimeoutMillis, 10*l.millis)
-		t.Reserve = l.pool.Rate.Most(&t)
-	}
-	return t
-}
-
-// stopped reports whether the honest requesters declare so short a run time that their builds hit the pool's time
-// limit, which follows from that declaration.
-func (l *workload) stopped() bool {
-	t := l.termsFor(0, l.declare(l.work.arg("declared")))
-	return l.millis > l.pool.LimitMillis(&t)
+// rateThatPays returns the lowest rate at which a run earns `pay`, in a pool with the settings r.
+func (l *workload) rateThatPays(r *build.RateRules, pay escrow.Credits) escrow.Credits {
+	return divideUp(pay*1_000_000, escrow.Credits(r.Work(l.sizeFor(0), l.millis)))
 }
 
 // meteredRuns is the timeout in a metered pool, as a multiple of a run's time.
@@ -158,7 +140,7 @@ const meteredRuns = 10
 // time, it waits for the longest time that is paid. In other pools waiting earns nothing and only delays the
 // build, so a shorter wait is enough to show the effect.
 func (l *workload) lateMillis(t *build.Terms) int64 {
-	if l.pool.Batch.Metered || l.pool.Lane == build.LaneRate {
+	if l.pool.Batch.Metered || l.pool.PaysByTime() {
 		return l.pool.LimitMillis(t)
 	}
 	if l.spotRate > 0 {
@@ -169,13 +151,13 @@ func (l *workload) lateMillis(t *build.Terms) int64 {
 
 // lastMillis returns the farm time at which a play ends at the latest.
 func (l *workload) lastMillis() int64 {
-	t := l.termsFor(0, l.declare(max(400, l.work.arg("declared"))))
+	t := l.termsFor(0, max(l.declare(400), l.strangersMillis()))
 	return lastMillis + 12*max(0, l.lateMillis(&t)-timeoutMillis)
 }
 
 // costOf returns an operator's cost for one run. Costs range from the workload's cost to 1.5 times that, and higher on
-// a large farm. The coalition's first worker is usually the cheapest, so it also wins when it plays honestly. In a rate
-// pool, honest workers cost at most one validator's fee, because a dearer machine would stay out of the pool.
+// a large farm. The coalition's first worker is usually the cheapest, so it also wins when it plays honestly. In a pool
+// that pays by time, honest workers cost at most one validator's fee, because a dearer machine would stay out of the pool.
 func (w *world) costOf(operator int) escrow.Credits {
 	step := 5
 	for (w.Workers-1)%step == 0 {
@@ -189,7 +171,7 @@ func (w *world) costOf(operator int) escrow.Credits {
 	switch {
 	case w.rushed() && operator > 0: // so that a build is worth winning for the two cheap workers
 		return cost + w.cost*2/5
-	case w.Lane != build.LaneRate:
+	case !w.pool.PaysByTime():
 		return cost
 	case operator < w.Colluders:
 		return min(cost, max(w.fee, w.cost))
@@ -220,7 +202,7 @@ func (w *world) askFor(worker int, price escrow.Credits) escrow.Credits {
 	switch {
 	case w.pool.Batch.Metered:
 		return price * 1_000 / escrow.Credits(w.millis)
-	case w.Lane != build.LaneRate:
+	case !w.pool.PaysByTime():
 		return price
 	}
 	rate, err := w.pool.Rate.ValidatorRate.MulDivFloor(int64(price), int64(w.fee))
