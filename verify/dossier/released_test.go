@@ -17,7 +17,7 @@ import (
 )
 
 // releasedForms are the forms in which the releases in testdata/released made statements.
-var releasedForms = map[string]attest.Form{"4ff4668": attest.FormFirst, "c321ea6": attest.FormFirst, "a087fe4": attest.FormStated, "0d7ed0d": attest.FormStated, "597d950": attest.FormStated, "267b67a": attest.FormStated, "ebde41b": attest.FormStated, "1bc18bd": attest.FormStated, "c4bcb39": attest.FormStated, "beabdd49": attest.FormStated, "0b7fcf57": attest.FormStated, "1997cb3f": attest.FormStated, "0472053b": attest.FormStated, "818b05d0": attest.FormStated, "ef2a0a81": attest.FormStated, "b4727526": attest.FormStated, "b4727526-market": attest.FormStated}
+var releasedForms = map[string]attest.Form{"4ff4668": attest.FormFirst, "c321ea6": attest.FormFirst, "a087fe4": attest.FormStated, "0d7ed0d": attest.FormStated, "597d950": attest.FormStated, "267b67a": attest.FormStated, "ebde41b": attest.FormStated, "1bc18bd": attest.FormStated, "c4bcb39": attest.FormStated, "beabdd49": attest.FormStated, "0b7fcf57": attest.FormStated, "1997cb3f": attest.FormStated, "0472053b": attest.FormStated, "818b05d0": attest.FormStated, "ef2a0a81": attest.FormStated, "b4727526": attest.FormStated, "b4727526-market": attest.FormStated, "format-16": attest.FormStated}
 
 // Bundles of earlier releases must always verify, under the file names that they have.
 func TestReleasedBundlesVerify(t *testing.T) {
