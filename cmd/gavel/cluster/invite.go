@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// DefaultStake is the default of gavel up --stake. A build with default terms locks about 14 credits of it.
+// DefaultStake is the default of gavel up --stake. A command's first build locks about 25 credits of it.
 const DefaultStake = 100 * escrow.One
 
 // sellerLine returns the command with which a seller uses an invitation. It is empty unless the invitation is for a

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/machineneeds"
 )
@@ -72,7 +73,13 @@ func checkForgerIsSlashed(t *testing.T, f *farmtest.Farm, r *client.Report) {
 	if a := f.Account("worker-8"); a.Stake >= farmtest.StartStake {
 		t.Errorf("the forger keeps its stake: %+v", a)
 	}
-	if a := f.Account("requester"); a.Available != farmtest.StartCredits-1_100_000-2_000_000-100_000 {
-		t.Errorf("the requester paid otherwise than for any build: %+v", a)
+	// The builder's rate is the second price of 0.01, and 2/7 of its gap to the validators' rate. The dispute costs nothing.
+	rates := map[string]int64{"builder": 12_858, "validator": 20_000}
+	cost := int64(newfarm.AuctioneerFee)
+	for _, run := range r.Bill.Lines {
+		cost += rates[run.Role] * (20 + run.PaidMillis) / 1000
+	}
+	if a := f.Account("requester"); a.Available != farmtest.StartCredits-cost {
+		t.Errorf("the requester paid otherwise than for any build: %+v, with the bill %+v", a, r.Bill)
 	}
 }

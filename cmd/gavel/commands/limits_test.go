@@ -16,7 +16,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// A job holds 21.1 credits in escrow and costs about 3, so a total of 25 lets the jobs run one by one, and not all of them.
+// A job costs over 0.011 credits, and needs 0.0712 in escrow for a time limit of one second. So a total of 0.1 lets the jobs
+// run one by one, and at most three of them.
 func TestRunStaysWithinItsTotal(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "6")
@@ -52,7 +53,7 @@ command = "cat out1"
 		}
 		return passed
 	}
-	first := run(client.ExitUsage, 25*escrow.One)
+	first := run(client.ExitUsage, escrow.One/10)
 	if cached := run(client.ExitUsage, 0); first == 0 || cached != first {
 		t.Errorf("%d jobs passed, and then %d without credits", first, cached)
 	}
