@@ -61,10 +61,11 @@ func TestACommandWarnsBeforeAPoolFallsBelowItsMinimum(t *testing.T) {
 		c.takeOut(house, true, "worker", "drain", c.house[2].name, "--detach", "--key", admin)
 
 		unstaker := c.market[1].name
-		c.takeOut([]string{poolMarket}, true, "worker", "unstake", unstaker, "--keep", "0.01", "--key", c.keyOf(unstaker)) // too little for the shortest build
+		flat := []string{"batch", "lease"} // a spot pool goes on with a stake of 10, because gavel submit declares a shorter time
+		c.takeOut(flat, true, "worker", "unstake", unstaker, "--keep", "10", "--key", c.keyOf(unstaker))
 		undo(c.market[0], admin)
 		time.Sleep(noticing)
-		c.takeOut([]string{poolMarket}, true, "keys", "revoke", c.market[2].name, "--key", admin)
+		c.takeOut(flat, true, "keys", "revoke", c.market[2].name, "--key", admin)
 	})
 }
 

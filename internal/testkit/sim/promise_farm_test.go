@@ -61,6 +61,9 @@ func layoutOf(seed uint64, random *rand.Rand) layout {
 	case 2:
 		l.workers = oneOf(random, 6+random.IntN(6), 12+random.IntN(5))
 		l.lane = oneOf(random, build.LaneSpot, build.LaneRate, build.LaneBatch, build.LaneLease, build.LaneLottery)
+		if seed/shapes%2 == 1 { // so half of these farms, and that of CI, have a market's default pool
+			l.lane = build.LaneSpot
+		}
 		l.early = false
 		l.direct = false
 	case 3:
