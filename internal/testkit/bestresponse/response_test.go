@@ -23,8 +23,9 @@ const flatRules build.Rules = 14
 var maxGain = big.NewRat(2, 100)
 
 var (
-	marketSizes = []int{7, 12, 40}
-	buildTimes  = []time.Duration{time.Second, time.Minute, 30 * time.Minute}
+	smallMarkets = []int{7, 12}
+	largeMarkets = []int{40} // takes most of the time
+	buildTimes   = []time.Duration{time.Second, time.Minute, 30 * time.Minute}
 )
 
 // The seller who won six builds once earned 0.08 credits, and each loser 2.40 as a validator.
@@ -32,11 +33,12 @@ func TestATrueRateIsTheBestResponse(t *testing.T) {
 	for _, lane := range []build.Lane{build.LaneSpot, build.LaneRate} {
 		t.Run(lane.String(), func(t *testing.T) {
 			t.Parallel()
-			settings := allSettings(build.NewestRules, lane, marketSizes)
+			settings := allSettings(build.NewestRules, lane, smallMarkets)
+			settings = append(settings, longtest.Some(t, 1, allSettings(build.NewestRules, lane, largeMarkets))...)
 			for _, takes := range buildTimes {
-				settings = append(settings, setting{rules: build.NewestRules, lane: lane, sellers: marketSizes[0], takes: takes, sample: draw.PPM / 4})
+				settings = append(settings, setting{rules: build.NewestRules, lane: lane, sellers: smallMarkets[0], takes: takes, sample: draw.PPM / 4})
 				if lane == build.LaneSpot { // a rate pool stops a long first build
-					settings = append(settings, setting{rules: build.NewestRules, lane: lane, sellers: marketSizes[0], takes: takes, first: true})
+					settings = append(settings, setting{rules: build.NewestRules, lane: lane, sellers: smallMarkets[0], takes: takes, first: true})
 				}
 			}
 			for _, r := range tabulate(t, settings) {
@@ -74,12 +76,12 @@ func TestPoolsWithFlatFeesAreAsTheManualSays(t *testing.T) {
 	}
 }
 
-// cheapSizes leaves out the largest market, which takes most of the time, unless all cases are wanted.
+// cheapSizes leaves out the large market, unless all cases are wanted.
 func cheapSizes() []int {
 	if longtest.Whole() {
-		return marketSizes
+		return slices.Concat(smallMarkets, largeMarkets)
 	}
-	return marketSizes[:len(marketSizes)-1]
+	return smallMarkets
 }
 
 func allSettings(rules build.Rules, lane build.Lane, sizes []int) (all []setting) {
