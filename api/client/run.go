@@ -23,7 +23,7 @@ import (
 func (r *Report) Stopped() bool { return r.Status == buildsize.Stopped }
 
 func stopReason(b *gavelv1.Build) string {
-	return fmt.Sprintf("pool %s stopped the command after %s, because the command was expected to take only %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
+	return fmt.Sprintf("pool %s stopped the command after %s, because %s", b.Pool, words.LastingMillis(b.LimitMillis), display.WhyStopped(b))
 }
 
 // Watch holds the progress callbacks of Farm.Run. Each may be nil.

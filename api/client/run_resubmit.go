@@ -176,7 +176,11 @@ func (n *nextTry) termsUnder(x fit) (*build.Terms, error) {
 	fees := buildsize.Params(n.info)
 	cost := display.Cost(n.ended) - escrow.Credits(n.ended.PriorityCharge)
 	e := buildsize.After(n.ended.LimitMillis)
-	if n.ended.Status != buildsize.Stopped {
+	stopped := n.ended.Status == buildsize.Stopped
+	if stopped && buildsize.LimitFollowsPrice(rules) && t.Reserve < rules.Rate.Most(t)-1 { // a micro-credit less is only a mark
+		return nil, buildterms.TooLowError{Err: errors.New("a longer run needs a higher --max-price, --budget or --total, or more credits")}
+	}
+	if !stopped {
 		same := *t
 		if t.Budget > rules.LeastBudget(fees, t) && t.Budget != t.RiskBudget() && t.Budget != rules.DefaultBudget(fees, t, escrow.Credits(n.pool.SpotRate)) {
 			same.Budget -= cost

@@ -92,6 +92,9 @@ func (w *Window) nameBuilds(v *visit, list ...shownBuild) []*gavelv1.InvocationN
 // Stopped reports whether the pool ended the command before its timeout.
 func (b shownBuild) Stopped() bool { return b.Status == buildsize.Stopped }
 
+// WhyStopped names the limit at which the pool ended the command.
+func (b shownBuild) WhyStopped() string { return display.WhyStopped(b.Build) }
+
 // Bill returns the itemised cost of a settled build that is paid by time, and nil for any other build.
 func (b shownBuild) Bill() *display.Bill { return display.NewBill(b.Build) }
 

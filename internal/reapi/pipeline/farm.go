@@ -224,7 +224,7 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	switch b.Verdict {
 	case build.NoBids.String():
 		code = codes.Unavailable
-		if len(b.Opened) > 0 { // each bid was too high
+		if display.LowestExcessiveBid(b) != nil {
 			hint = "; raise --max-price to offer workers more"
 		}
 	case build.Expired.String(), build.TooFew.String():
