@@ -187,7 +187,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(rules, t, f.Domains, m)
 		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.tooFewHaveStake(t, f.Domains, able) {
-			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s", able, e.Pool.Domain, f.Domains, needed, e.stakeAdvice(rules))
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s", able, e.Pool.Domain, f.Domains, needed, e.stakeAdvice(rules, t))
 		}
 		if out.Code != Done {
 			return f, out
@@ -211,15 +211,16 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 }
 
 // stakeAdvice says what helps if too few workers have the stake that a build requires.
-func (e *Env) stakeAdvice(rules Rules) string {
+func (e *Env) stakeAdvice(rules Rules, t *Terms) string {
 	advice := "lower --max-price or --value-at-risk, or ask for more --validators"
-	if e.Pool.PaysByTime() {
+	bySize := e.Pool.Lane == LaneRate || e.Pool.timedAuctions() && t.Reserve <= e.Pool.Rate.Most(t)
+	if bySize {
 		advice = "declare a smaller size, sample more builds, lower --value-at-risk, or ask for more --validators"
 	}
 	if !rules.Has(RuleMachineSizes) {
 		return advice
 	}
-	if e.Pool.PaysByTime() {
+	if bySize {
 		advice = "give a shorter --expect-time or --timeout, " + advice
 	}
 	return advice + ". Otherwise the sellers need more stake (gavel worker stake)"

@@ -181,6 +181,12 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 	if o.Budget == 0 && spotRate > 0 {
 		budget = max(budget, to.DefaultBudget(p, t, spotRate))
 	}
+	if o.Budget == 0 && to.timedAuctions() { // the pool's rate may have fallen, and the maximum price then buys other milliseconds
+		runs, err := t.Reserve.MulDivFloor(1+t.ValidatorRuns(), 1)
+		if err == nil && t.Reserve <= to.Rate.Most(t) {
+			budget = max(budget, min(runs, maxAmount)+p.In(to).AuctioneerFee)
+		}
+	}
 	if t.Budget > budget {
 		return fmt.Errorf("the standing order allows a budget of %s credits for one build, not %s", budget, t.Budget)
 	}
