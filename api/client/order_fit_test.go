@@ -42,7 +42,7 @@ func TestSmallBalanceShortensTheLimitOnlyWhileTheCommandCanEnd(t *testing.T) {
 		balance     escrow.Credits
 		limitMillis int64 // 0: the balance is too small
 	}{
-		{0, escrow.One, 16_480},
+		{0, escrow.One, 16_479},
 		{0, 70_000, 0},
 		{time.Second, 100_000, 1_479},
 		{time.Minute, 4 * escrow.One, 0},
@@ -91,6 +91,29 @@ func TestSmallStakesShortenTheDeclaredTime(t *testing.T) {
 		}
 		if caps := buildsize.CapsOf(d.terms, buildsize.Params(d.info), d.rules); caps != (buildsize.Caps{}) {
 			t.Errorf("%s: the next try would take the fit for the user's limit: %+v", name, caps)
+		}
+	}
+}
+
+func TestStoppedBuildGetsMoreTimeUnlessItsBuyerHasSetTheLimit(t *testing.T) {
+	hurry := func(o *Order) { o.WorthPerMinute = new(escrow.One) }
+	price := func(credits escrow.Credits) func(*Order) {
+		return func(o *Order) { o.MaxPrice = new(credits * escrow.One) }
+	}
+	for name, c := range map[string]struct {
+		draft       *draft
+		limitMillis int64 // of the next try; 0 if there is none
+	}{
+		"a repeated build":                 {timedDraft(t, time.Second), 80_000},
+		"the default offer for speed":      {timedDraft(t, 0, hurry), 600_000},
+		"the same offer, but typed":        {timedDraft(t, 0, hurry, price(10)), 499_979},
+		"a price that has ended the build": {timedDraft(t, 0, price(2)), 0},
+	} {
+		d := c.draft
+		stopped := &gavelv1.Build{Id: make([]byte, 32), Pool: "default", Status: buildsize.Stopped, Terms: wire.Encode(d.terms), LimitMillis: d.rules.LimitMillis(d.terms)}
+		next, err := newNextTry(stopped, d.info)
+		if (err == nil) != (c.limitMillis > 0) || err == nil && d.rules.LimitMillis(next.terms) != c.limitMillis {
+			t.Errorf("%s: the next try has the terms %+v, %v", name, next.terms, err)
 		}
 	}
 }

@@ -177,7 +177,7 @@ func (n *nextTry) termsUnder(x fit) (*build.Terms, error) {
 	cost := display.Cost(n.ended) - escrow.Credits(n.ended.PriorityCharge)
 	e := buildsize.After(n.ended.LimitMillis)
 	stopped := n.ended.Status == buildsize.Stopped
-	if stopped && buildsize.LimitFollowsPrice(rules) && t.Reserve < rules.Rate.Most(t)-1 { // a micro-credit less is only a mark
+	if stopped && buildsize.EndedByPrice(t, rules) {
 		return nil, buildterms.TooLowError{Err: errors.New("a longer run needs a higher --max-price, --budget or --total, or more credits")}
 	}
 	if !stopped {

@@ -42,7 +42,8 @@ func (e Estimate) neededMillis() int64 {
 func priceAuction(t *build.Terms, farm *build.Params, pool *build.Pool, e Estimate, caps Caps) error {
 	r := &pool.Rate
 	needed := min(r.LimitMillis(t), e.neededMillis())
-	if t.SamplePPM == draw.PPM { // the runs are paid by their measured times, so the declared time only sets their limit
+	validated := t.SamplePPM == draw.PPM
+	if validated { // the runs are paid by their measured times, so the declared time only sets their limit
 		if e.Guess {
 			t.Size.Millis = min(t.Size.Millis, declaredFor(pool, t.TimeoutMillis))
 		}
@@ -59,28 +60,23 @@ func priceAuction(t *build.Terms, farm *build.Params, pool *build.Pool, e Estima
 	price := max(1, r.Most(t))
 	if allowed, limited := caps.highestPrice(t, farm, pool); limited && allowed < price {
 		price = allowed
-		if e.Guess { // the price now ends a run, and not the declared time
-			bought := r.BoughtMillis(price, t.Size)
-			t.Size.Millis = min(t.Size.Millis, bought, declaredFor(pool, bought+1))
+		bought := r.BoughtMillis(price, t.Size) // the price now ends a run, and not the declared time
+		t.Size.Millis = min(t.Size.Millis, bought)
+		if validated && e.Guess {
+			t.Size.Millis = min(t.Size.Millis, declaredFor(pool, bought+1))
 		}
 	}
 	setPrice(t, farm, pool, price)
 	return nil
 }
 
-// budgetMark returns how far the least budget stays below a budget that the user has set, so that CapsOf can tell them
-// apart. It is 0 for a build that may run until its timeout, because such a build is never tried again with more time.
-func budgetMark(t *build.Terms, pool *build.Pool) credits {
-	if pool.Rate.LimitMillis(t) == t.TimeoutMillis {
-		return 0
-	}
-	return 1
-}
+// mark is by how much the terms stay below a limit that the user has set, so that CapsOf can tell it from a default.
+const mark credits = 1
 
 // highestPrice returns the highest pay for one run that the limits allow. limited is false if there is no limit.
 func (c Caps) highestPrice(t *build.Terms, farm *build.Params, pool *build.Pool) (price credits, limited bool) {
 	if c.Budget != nil {
-		price = (*c.Budget - farm.In(pool).AuctioneerFee - budgetMark(t, pool)) / credits(1+t.ValidatorRuns())
+		price = (*c.Budget - farm.In(pool).AuctioneerFee - mark) / credits(1+t.ValidatorRuns())
 	}
 	if c.Price != nil && (c.Budget == nil || *c.Price < price) {
 		price = *c.Price
@@ -91,7 +87,7 @@ func (c Caps) highestPrice(t *build.Terms, farm *build.Params, pool *build.Pool)
 // checkAuction returns an error if a limit does not pay for runs of neededMillis.
 func (c Caps) checkAuction(t *build.Terms, farm *build.Params, pool *build.Pool, neededMillis int64) error {
 	price := max(1, pool.Rate.Cost(pool.Rate.ValidatorRate, t.Size, neededMillis))
-	budget := price*credits(1+t.ValidatorRuns()) + farm.In(pool).AuctioneerFee + budgetMark(t, pool)
+	budget := price*credits(1+t.ValidatorRuns()) + farm.In(pool).AuctioneerFee + mark
 	needs := fmt.Sprintf("the build needs a time limit of at least %s", words.LastingMillis(neededMillis))
 	switch {
 	case c.Price != nil && *c.Price < price:
@@ -102,16 +98,33 @@ func (c Caps) checkAuction(t *build.Terms, farm *build.Params, pool *build.Pool,
 	return nil
 }
 
+// OfferForSpeed returns the limits with which the terms of a score auction are marked. Its offer falls over time, so the
+// default offer is at least FlatPrice. That amount limits no further try, and so a user's equal limit is marked.
+func (c Caps) OfferForSpeed(t *build.Terms) Caps {
+	switch {
+	case c.Price == nil && t.Reserve < FlatPrice:
+		c.Price = new(FlatPrice)
+	case c.Price != nil && *c.Price == FlatPrice && t.Reserve < FlatPrice:
+		c.Price = new(FlatPrice - mark)
+	}
+	return c
+}
+
+// EndedByPrice reports whether the maximum price of terms ends their runs before the declared time does.
+func EndedByPrice(t *build.Terms, pool *build.Pool) bool {
+	return LimitFollowsPrice(pool) && t.Reserve+mark < pool.Rate.Most(t)
+}
+
 // markAuction is Mark for a spot pool. It never stores more than a limit, because a dispute or a score auction can spend
 // all of it. A maximum price that equals the default is stored one micro-credit lower.
 func (c Caps) markAuction(t *build.Terms, farm *build.Params, pool *build.Pool) {
 	if full := pool.Rate.Most(t); c.Price != nil && t.Reserve >= full {
 		price := *c.Price
 		if c.Budget != nil {
-			price = min(price, t.Reserve+*c.Budget-budgetMark(t, pool)-t.Budget)
+			price = min(price, t.Reserve+*c.Budget-mark-t.Budget)
 		}
-		if price == full {
-			price -= budgetMark(t, pool)
+		if price == full && pool.LimitMillis(t) < t.TimeoutMillis { // only a stopped build is tried again at a higher price
+			price -= mark
 		}
 		setPrice(t, farm, pool, price)
 	}

@@ -43,7 +43,7 @@ func TestLowLimitsShortenASpotPoolsRuns(t *testing.T) {
 		"a first build":                 {estimate: first, declared: 150_000, limit: 600_000, budget: 36_011_200},
 		"a repeated build":              {estimate: minute, declared: 60_000, limit: 240_000, budget: 14_411_200},
 		"a first build, a low price":    {estimate: first, caps: Caps{Price: new(2 * credit)}, declared: 24_996, limit: 99_980, budget: 6_010_000},
-		"a first build, one credit":     {estimate: first, caps: Caps{Budget: new(credit)}, declared: 4_121, limit: 16_480, budget: credit},
+		"a first build, one credit":     {estimate: first, caps: Caps{Budget: new(credit)}, declared: 4_120, limit: 16_479, budget: 999_959},
 		"a repeated build, a low price": {estimate: minute, caps: Caps{Price: new(2 * credit)}, declared: 60_000, limit: 99_980, budget: 6_010_000},
 		"small stakes":                  {estimate: Estimate{Millis: 60_000, AtMost: 20_000}, declared: 20_000, limit: 80_000, budget: 4_811_200},
 		"a second try":                  {estimate: After(400_000), declared: 150_000, limit: 600_000, budget: 36_011_200},
@@ -62,6 +62,16 @@ func TestLowLimitsShortenASpotPoolsRuns(t *testing.T) {
 		if limit := spotPool.LimitMillis(terms); err != nil || terms.Size.Millis != c.declared || limit != c.limit || terms.Budget != c.budget {
 			t.Errorf("%s: %d ms are declared, the limit is %d ms and the budget %v, %v", name, terms.Size.Millis, limit, terms.Budget, err)
 		}
+	}
+}
+
+// A run without validators is paid for its declared time, so a low price must not lower that below the limit.
+func TestSingleRunDeclaresAllThatItsPriceBuys(t *testing.T) {
+	terms := spotTerms(600_000)
+	terms.SamplePPM = 0
+	err := Declare(terms, spotFees, spotPool, build.Size{CPUMillis: 1000}, Estimate{Millis: 60_000, Guess: true}, Caps{Price: new(escrow.One / 2)})
+	if limit := spotPool.LimitMillis(terms); err != nil || limit != 24_980 || terms.Size.Millis != limit {
+		t.Errorf("%d ms are declared, and the limit is %d ms, %v", terms.Size.Millis, limit, err)
 	}
 }
 
@@ -88,6 +98,9 @@ func TestTypedLimitsHoldOverAllTries(t *testing.T) {
 			}
 			if typed.Price != nil && terms.Reserve > *typed.Price || typed.Budget != nil && spent+terms.Budget > *typed.Budget {
 				t.Fatalf("seed %d: after %v credits the terms %+v pass a limit", seed, spent, terms)
+			}
+			if typed.Budget != nil && CapsOf(terms, spotFees, spotPool).Budget == nil {
+				t.Fatalf("seed %d: the terms %+v do not show the budget", seed, terms)
 			}
 			limit := spotPool.LimitMillis(terms)
 			if limit <= e.Outran {

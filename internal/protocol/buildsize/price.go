@@ -165,7 +165,9 @@ func (c Caps) Mark(t *build.Terms, farm *build.Params, pool *build.Pool) {
 // Without a limit, these amounts follow from the build's declared size and its value at risk. So any other amount must
 // be the user's limit.
 func CapsOf(t *build.Terms, farm *build.Params, pool *build.Pool) (c Caps) {
-	if t.Reserve != pool.Rate.Most(t) {
+	most := pool.Rate.Most(t)
+	defaultOffer := len(t.Value.Steps) > 1 && t.Reserve == FlatPrice && most < FlatPrice // see OfferForSpeed
+	if t.Reserve != most && !defaultOffer {
 		c.Price = new(t.Reserve)
 	}
 	if least := pool.LeastBudget(farm, t); t.Budget != least && t.Budget != max(least, t.RiskBudget()) {

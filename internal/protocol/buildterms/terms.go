@@ -100,8 +100,8 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 		return nil, refusal.Because(TooLowError{Err: err})
 	}
 	if rules.PaysByTime() {
-		if r.WorthPerMinute != nil && caps.Price == nil && t.Reserve < DefaultMaxPrice {
-			caps.Price = new(DefaultMaxPrice)
+		if amountOrZero(r.WorthPerMinute) > 0 {
+			caps = caps.OfferForSpeed(t)
 		}
 		caps.Mark(t, farm, rules)
 		CoverRisk(t, caps)
