@@ -83,7 +83,7 @@ func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 	if short := needed > 0 && stake < needed && !draining; short != now.understaked {
 		now.understaked = short
 		if short {
-			w.log.Warn("its stake is too small, so it gets no builds with default terms", "stake", stake, "needed", needed,
+			w.log.Warn("its stake is too small, so it gets no builds of a minute or more", "stake", stake, "needed", needed,
 				"add_with", w.command("worker", "stake", w.config.Name, "CREDITS"))
 		} else if !draining {
 			w.log.Info("its stake is large enough for builds", "stake", stake)

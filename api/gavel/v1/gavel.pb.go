@@ -5778,7 +5778,7 @@ type Standing struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                                // of that entry
 	Recovery      []byte                 `protobuf:"bytes,2,opt,name=recovery,proto3" json:"recovery,omitempty"`                           // the id of the farm's last recovery, or zeros; a recovery may set index back
 	Stake         int64                  `protobuf:"varint,3,opt,name=stake,proto3" json:"stake,omitempty"`                                // with what builds hold; without debts and what is being withdrawn
-	StakeNeeded   int64                  `protobuf:"varint,4,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"` // by a build with default terms in the worker's own pool; 0 in a private pool
+	StakeNeeded   int64                  `protobuf:"varint,4,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"` // by a build of one minute in the worker's own pool; 0 in a private pool
 	Withdrawing   bool                   `protobuf:"varint,5,opt,name=withdrawing,proto3" json:"withdrawing,omitempty"`                    // some stake is being withdrawn
 	Earnings      int64                  `protobuf:"varint,6,opt,name=earnings,proto3" json:"earnings,omitempty"`                          // the part of its available credits that the worker has earned
 	SuspendedBy   []byte                 `protobuf:"bytes,7,opt,name=suspended_by,json=suspendedBy,proto3" json:"suspended_by,omitempty"`  // the build for which it is suspended; empty if it is not
