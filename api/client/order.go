@@ -253,7 +253,9 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 // place is Place for a caller that ends the reservation of the placed build.
 func (f *Farm) place(ctx context.Context, order *Order) (*Placed, error) {
 	d, err := f.draft(ctx, order)
-	if err != nil {
+	if errors.As(err, new(buildterms.TooLowError)) {
+		return nil, refusal.Unsubmitted(err)
+	} else if err != nil {
 		return nil, err
 	}
 	o, terms := d.order, d.terms
