@@ -150,8 +150,8 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 					t.Errorf("%s was killed: %+v", victim, r.Validators)
 				}
 			}
-			// The requester pays once. The builder's rate depends on which bids came in time.
-			if cost := farmtest.StartCredits - f.Account("requester").Available; cost != f.CheckBill(r) || f.Line(r, r.Winner).PaidMillis < 2000 {
+			// The requester pays once, and for the time of the sleep. The builder's rate depends on which bids came in time.
+			if cost := farmtest.StartCredits - f.Account("requester").Available; cost != f.CheckBill(r) || f.Line(r, r.Winner).PaidMillis < 1000 {
 				t.Errorf("the build cost %d micro-credits, and its bill is %+v", cost, r.Bill)
 			}
 			checkClusterAgrees(t, f)

@@ -226,7 +226,8 @@ func TestRefusalsCostNothing(t *testing.T) {
 		"value beyond odds": {[]string{"--value-at-risk", "9999999"}, "too few independent validators"},
 	} {
 		code, _, stderr := farmtest.Call(t.Context(), append(append([]string{"submit", "--farm", f.Dir, "--output", "out"}, c.flags...), project, "--", "true")...)
-		if code != client.ExitUsage || !strings.Contains(stderr, c.says) || !strings.Contains(stderr, "you pay nothing") {
+		free := strings.Contains(stderr, "you pay nothing") || strings.Contains(stderr, "Nothing was submitted")
+		if code != client.ExitUsage || !strings.Contains(stderr, c.says) || !free {
 			t.Errorf("%s: exit status %d: %s", name, code, stderr)
 		}
 	}

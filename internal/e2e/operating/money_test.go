@@ -63,8 +63,12 @@ func TestStrangerIsPaidOut(t *testing.T) {
 	stranger(client.ExitUsage, "no credits available", "account", "payout", "all")
 
 	f.CheckBuilderPay(f.WonBy("stranger"), "worker-1", 6)
-	stranger(client.ExitDone, "0.0001 credits from stranger to requester", "account", "transfer", "requester", "0.0001")
-	stranger(client.ExitDone, "nothing was moved now", "account", "transfer", "requester", "0.0001", "--number", "1")
+	farmtest.Eventually(t, func() bool {
+		f.Submit("sleep 2; " + farmtest.Honest).Report(client.ExitDone)
+		return f.Account("stranger").Available >= 20_000 // the least payout is 0.01
+	}, "the stranger earns too little")
+	stranger(client.ExitDone, "0.01 credits from stranger to requester", "account", "transfer", "requester", "0.01")
+	stranger(client.ExitDone, "nothing was moved now", "account", "transfer", "requester", "0.01", "--number", "1")
 	earned := escrow.Credits(f.Account("stranger").Available)
 	stranger(client.ExitDone, "are held", "account", "payout", earned.String())
 	var orders []string
