@@ -53,7 +53,7 @@ func demoRuns(t *testing.T, project string, argv []string, env ...string) {
 	if err := demoJSON([]byte(lines[len(lines)-1])); err != nil {
 		t.Errorf("%v\n%s\n%s", err, lines[len(lines)-1], &story)
 	}
-	for _, want := range []string{"Build 1 of 3: " + project + ",", "Vickrey", "the leader of Raft, while the build is", "has caught up", "slashed", "All as promised", "worker-8 → treasury", "escrow → requester", "\n  verified: release.tar", " of commit ", "steps: 2,"} {
+	for _, want := range []string{"Build 1 of 3: " + project + ",", "Vickrey", "the leader of Raft, while the build is", "has caught up", "slashed", "All as promised", "worker-8 → treasury", "escrow → requester", "\n  verified, but its command is the requester's: release.tar", " of commit ", "steps: 2,"} {
 		if !strings.Contains(story.String(), want) {
 			t.Errorf("the story lacks %q:\n%s", want, &story)
 		}
