@@ -26,12 +26,13 @@ func (j *judge) checkTransfers() {
 		j.notChecked("the charge of %v for the build's place in the queue: the amount depends on the other builds that waited behind this one", b.PriorityCharge)
 	}
 	price := j.payment()
-	if w := j.attempts.winner; w != nil && w.LackedBytes {
+	w := j.attempts.winner
+	if w != nil && w.LackedBytes {
 		price = min(0, price)
 	}
 	losses := j.withLacking(j.losses())
 	j.limitFines(losses)
-	if w := j.attempts.winner; j.timedSpot() && price < 0 {
+	if j.timedSpot() && price < 0 {
 		if fine, fined := losses[w.index]; fined { // the price that a fined builder owes becomes a part of its fine
 			losses[w.index] = min(b.Stake, fine-price)
 			price = 0

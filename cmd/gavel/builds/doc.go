@@ -12,8 +12,7 @@
 //	submit_events.go   the sentence for each event of a build
 //	status.go          gavel status
 //	status_page.go     the full report of one build
-//	status_auction.go  the bids, the winner and the price in that report
-//	status_bill.go     the bill in that report
+//	status_money.go    the money in that report: the bids, the price and the bill
 //	builds.go          gavel builds
 //	cancel.go          gavel cancel
 //	diff.go            gavel diff of a build's results, of files or of directories

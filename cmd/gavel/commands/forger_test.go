@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/farmdir/newfarm"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/machineneeds"
 )
@@ -75,7 +75,7 @@ func checkForgerIsSlashed(t *testing.T, f *farmtest.Farm, r *client.Report) {
 	}
 	// The builder's rate is the second price of 0.01, and 2/7 of its gap to the validators' rate. The dispute costs nothing.
 	rates := map[string]int64{"builder": 12_858, "validator": 20_000}
-	cost := int64(newfarm.AuctioneerFee)
+	cost := int64(buildsize.DefaultAuctioneerFee)
 	for _, run := range r.Bill.Lines {
 		cost += rates[run.Role] * (20 + run.PaidMillis) / 1000
 	}

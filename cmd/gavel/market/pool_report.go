@@ -152,7 +152,8 @@ func (v *PoolView) report() *poolReport {
 		r.Index = append(r.Index, quoteReport{At: q.At, Kind: q.Kind.String(), Amount: int64(q.Amount), Units: q.Units})
 	}
 	r.Settings = settingsReport(&p.Settings)
-	if q := p.Rate; p.PaysByTime() {
+	if p.PaysByTime() {
+		q := p.Rate
 		r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.ValidatorRate, q.FixedMillis
 		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
 	}

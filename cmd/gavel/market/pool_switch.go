@@ -13,7 +13,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
-	"gavel/internal/farmdir/newfarm"
 	"gavel/internal/installedtools"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
@@ -176,8 +175,8 @@ func sayPayByTime(term *cli.Terminal, pool *gavelv1.Pool, auctioneerFee escrow.C
 	term.Say("  - The builder earns the second price, and is paid for the validations that it gives up")
 	term.Say("  - A worker's flat price and its min_fee no longer count. A worker without a rate asks %s credits a core-second", buildsize.DefaultRate)
 	term.Say("  - A run gets only the cores that its build declares, which is one without --cpus")
-	if auctioneerFee > newfarm.AuctioneerFee {
-		term.Say("  - The auctioneer's fee stays %s credits. To lower it to that of a new market: gavel pool set %s --auctioneer-fee %s", auctioneerFee, pool.Name, newfarm.AuctioneerFee)
+	if auctioneerFee > buildsize.DefaultAuctioneerFee {
+		term.Say("  - The auctioneer's fee stays %s credits. To lower it to that of a new market: gavel pool set %s --auctioneer-fee %s", auctioneerFee, pool.Name, buildsize.DefaultAuctioneerFee)
 	}
 }
 

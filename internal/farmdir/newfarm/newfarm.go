@@ -36,9 +36,6 @@ const (
 	startingCredits = 10_000 * escrow.One
 	// defaultStake is a worker's stake. It covers about two hundred first builds with the default timeout.
 	defaultStake = 5_000 * escrow.One
-	// AuctioneerFee is what a build in a new farm pays for its auction. It is small beside the pay for a short build, and
-	// not 0, so that a request which nobody serves still costs something.
-	AuctioneerFee = escrow.One / 100
 )
 
 // FoundingParams are the parameters from which those of a new farm are derived.

@@ -20,6 +20,7 @@ import (
 	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/node/daemon"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -198,7 +199,7 @@ const ppmPerPercent = 10_000
 // params returns the farm's parameters, without the rule for the treasury's income.
 func (s *Settings) params() build.Params {
 	p := FoundingParams()
-	p.AuctioneerFee = AuctioneerFee
+	p.AuctioneerFee = buildsize.DefaultAuctioneerFee
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
 	timeout, _ := farmdir.ParseWorkerTimeout(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
 	p.LeaseMillis = cmp.Or(timeout, p.LeaseMillis)

@@ -81,7 +81,8 @@ func (p *play) termsOf(o *buildRequest) build.Terms {
 		return p.termsFor(min(o.price, p.tightPrice()), o.declaredMillis)
 	}
 	t := p.termsFor(o.price, o.declaredMillis)
-	switch r := &p.pool.Rate; {
+	r := &p.pool.Rate
+	switch {
 	case !p.timedSpot():
 	case tight && o.job.ours: // the least that the farm takes
 		t.Reserve = r.Cost(r.ValidatorRate, t.Size, t.Size.Millis)

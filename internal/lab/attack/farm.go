@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync"
 
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -39,7 +40,7 @@ const maxBudget escrow.Credits = 1 << 50
 
 // timedAuctioneerFee is the auctioneer's fee in a spot pool that pays by time. A new market has it, and it makes
 // decoys cheaper than the fee of an upgraded market does.
-const timedAuctioneerFee = credit / 100
+const timedAuctioneerFee = buildsize.DefaultAuctioneerFee
 
 // ErrFarm is the error for a farm that cannot be played on.
 var ErrFarm = errors.New("invalid farm")

@@ -106,7 +106,8 @@ func TestTypedLimitsHoldOverAllTries(t *testing.T) {
 			if limit <= e.Outran {
 				t.Fatalf("seed %d: a try of %d ms follows one of %d ms", seed, limit, e.Outran)
 			}
-			if e = After(limit); limit == terms.TimeoutMillis {
+			e = After(limit)
+			if limit == terms.TimeoutMillis {
 				break
 			}
 			cost := spotPool.Rate.Cost(spotPool.Rate.ValidatorRate, size, limit) * escrow.Credits(terms.Validators)

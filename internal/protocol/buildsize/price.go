@@ -27,6 +27,10 @@ const FirstGuess = time.Minute
 // validators' default rate.
 const DefaultRate credits = 15_000
 
+// DefaultAuctioneerFee is what a build in a new farm pays for its auction. It is small beside the pay for a short build,
+// and not 0, so that a request which nobody serves still costs something.
+const DefaultAuctioneerFee = escrow.One / 100
+
 // CoreMillis returns the amount of work that an auction's bid is for, in millionths of a core-second. A build counts as
 // at least one core, because it occupies a slot.
 func CoreMillis(millis int64, cpuMillis uint32) int64 {

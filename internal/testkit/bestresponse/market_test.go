@@ -81,7 +81,7 @@ func (m *market) found() {
 		Name: "market", Currency: "credits", Simulated: true, Rules: m.rules, Params: build.DefaultParams(), Pools: []build.Pool{defaultPool(m.lane)},
 		AdminKey: publicKey("admin"), ClusterKey: publicKey("cluster"), Drop: balance,
 	}
-	g.Params.AuctioneerFee = escrow.One / 100
+	g.Params.AuctioneerFee = buildsize.DefaultAuctioneerFee
 	g.Params.LeaseMillis = time.Hour.Milliseconds() // so that no run needs a heartbeat
 	g.Params.EpochMillis = 1 << 36                  // of the log, which nobody reads here
 	coordinator := publicKey("coordinator")

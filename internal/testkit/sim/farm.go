@@ -23,6 +23,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -123,7 +124,7 @@ func found(dir string, random *rand.Rand, coordinators, workers, house, buyers i
 			{Name: poolSecond, Lane: build.LaneSpot, Domain: build.DomainOperator, Shares: poolMarket},
 		},
 	}
-	g.Params.AuctioneerFee = escrow.One / 100 // as in a new market
+	g.Params.AuctioneerFee = buildsize.DefaultAuctioneerFee
 	var peers []coordinator.Peer
 	for i := range coordinators {
 		name, host := fmt.Sprintf("coordinator-%d", i+1), fmt.Sprintf("10.0.0.%d", i+1)
