@@ -57,7 +57,7 @@ func squatLeases(t *testing.T, workers int, slots uint32) {
 // It says why the build did not start, "" where it did.
 func (f *farm) startsVerified() string {
 	f.t.Helper()
-	out := f.send(f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))[0]
+	out := f.send(f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(f.genesis.Pools[0].Lane)}))[0]
 	if out.Code != build.Done {
 		return out.Detail
 	}
